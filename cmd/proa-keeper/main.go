@@ -27,9 +27,9 @@ import (
 // version is set by the linker.
 var version = "dev"
 
-// init runs on the main thread. In a container's init process, oci.Init does not return. Otherwise the main goroutine
-// is locked to the main thread, so that no other goroutine uses that thread to enter a namespace: such threads must
-// exit afterwards, and the main thread cannot.
+// init runs on the main thread. If this binary was re-executed as a container's init process, oci.Init does not return.
+// Otherwise init reserves the main thread for the main goroutine, so that no other goroutine enters a namespace on it:
+// a thread that enters a namespace must exit afterwards, and the main thread cannot.
 func init() {
 	oci.Init()
 	runtime.LockOSThread()
@@ -152,7 +152,8 @@ func (a adapter) Exec(ctx context.Context, id string, p *specs.Process, io serve
 	return a.Runtime.Exec(ctx, id, p, oci.Stdio(io))
 }
 
-// libcontainerAdapter is an adapter that always starts containers with libcontainer, bypassing the fast launcher.
+// libcontainerAdapter is an adapter that always starts containers with libcontainer, bypassing proa's own, faster
+// launcher.
 type libcontainerAdapter struct{ adapter }
 
 func (a libcontainerAdapter) Prepare(ctx context.Context, id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {

@@ -14,14 +14,16 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/server"
 )
 
-// underReaperFlag indicates that the parent of this process is a reaper.
+// underReaperFlag indicates that the parent of this process is a reaper, which records the exit statuses of orphaned
+// containers. See startReaper.
 const underReaperFlag = "-under-reaper"
 
-// resetFlag tells the keeper that restart has already re-executed it. An upgrade does not pass this flag on.
+// resetFlag indicates that the restart function has already reset this process's inherited attributes. An upgrade omits
+// the flag, so the new binary resets them again.
 const resetFlag = "-reset"
 
-// restart resets the keeper's inherited process attributes and re-executes the keeper, so that the reset applies to all
-// of its threads. It returns only on failure.
+// restart resets the attributes that this process inherited from its parent and then re-executes the binary, so that
+// the reset applies to all of its threads. It returns only on failure.
 func restart(cfg server.Config, withReaper bool) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -37,10 +39,9 @@ func restart(cfg server.Config, withReaper bool) error {
 	return fmt.Errorf("execute %s: %w", self, syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()))
 }
 
-// startReaper turns this process into a reaper, which restarts the keeper as its child and records the exit statuses of
-// containers that a keeper orphans (internal/runtime/pause/reaper.c). If this process was a keeper without a reaper
-// before an upgrade, the reaper becomes the parent of its existing children. It returns only if no reaper can be
-// started.
+// startReaper replaces this process with a reaper (internal/runtime/pause/reaper.c). The reaper runs proa-keeper as its
+// child, and records the exit statuses of containers that are orphaned if proa-keeper dies. Containers that this
+// process started before an upgrade become children of the reaper. startReaper returns only on failure.
 func startReaper(run, pause, self string, args []string) error {
 	// Check that the pause binary supports reaper mode. An older binary would ignore its arguments and sleep forever.
 	binary, err := os.ReadFile(pause)

@@ -25,7 +25,7 @@ func sorted(m map[string]string) []row {
 	return rows
 }
 
-// text renders the facts for terminals.
+// text renders the pod details as plain text.
 func text(f facts) string {
 	var b strings.Builder
 	b.WriteString("Hello from proa!\n\n")
@@ -43,7 +43,7 @@ func text(f facts) string {
 	return b.String()
 }
 
-// page renders the facts as HTML. A template package would double the binary's size.
+// page renders the pod details as HTML. It avoids html/template, which would double the binary's size.
 func page(f facts) string {
 	var b strings.Builder
 	b.WriteString(head)

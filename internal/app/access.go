@@ -17,14 +17,15 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// openAccess brings the keys and the revocations up to date before the API is served, and returns the API server's keys.
+// openAccess loads the cluster's current keys and the revoked user credentials from etcd before the API is served, and
+// returns the API server's keys.
 func (s *system) openAccess(ctx context.Context) (apiserver.Keys, error) {
 	etcd, creds := s.controlPlane.etcd.get().Client(), s.controlPlane.credentials.get()
 	if _, err := rotation.CatchUp(ctx, etcd, creds); err != nil {
 		return apiserver.Keys{}, fmt.Errorf("load the cluster's keys: %w", err)
 	}
 	registry := &users.Registry{Etcd: etcd, File: users.File{Layout: s.layout}, Log: s.log}
-	if err := registry.Sync(ctx); err != nil { // a full disk must not prevent the start
+	if err := registry.Sync(ctx); err != nil { // only warn, so that the server can start on a full disk
 		s.log.Warn("Failed to synchronize users' credentials, will retry", "err", err)
 	}
 	s.controlPlane.users.set(registry)

@@ -89,7 +89,8 @@ func (s *system) run(ctx context.Context) error {
 	failure := components.Wait()
 	s.stopPods(context.WithoutCancel(ctx))
 	s.close()
-	if err == nil || errors.Is(err, context.Canceled) { // a failing component cancels startup
+	// If a failing component cancelled startup, report that failure instead of the cancellation.
+	if err == nil || errors.Is(err, context.Canceled) {
 		err = failure
 	}
 	if errors.Is(err, context.Canceled) {
@@ -98,7 +99,8 @@ func (s *system) run(ctx context.Context) error {
 	return err
 }
 
-// open concurrently opens the parts of the role that do not need the API server.
+// open concurrently opens the components that do not depend on the API server: etcd, certificates, network and
+// container runtime. It skips any that this process's role does not use.
 func (s *system) open(ctx context.Context) error {
 	if s.role.hasNode() {
 		if err := s.listenKubelet(); err != nil {
@@ -122,7 +124,7 @@ func (s *system) open(ctx context.Context) error {
 	return etcdmember.Identify(ctx, s.controlPlane.etcd.get(), s.layout, &s.cluster)
 }
 
-// start starts the components of the role and returns when they are ready.
+// start starts the components that s.role selects, and returns when they are ready.
 func (s *system) start(ctx context.Context, components *errgroup.Group) error {
 	restoreGC := memory.RelaxGC()
 	defer restoreGC()

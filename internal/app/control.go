@@ -77,7 +77,8 @@ func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	}
 }
 
-// why explains the state of pods. It returns nil until the kubelet exists.
+// why returns the node agent's explanations for pods with the given name, for `proa why`. It returns nil until the
+// kubelet exists.
 func (s *system) why(namespace, name string) []node.Explanation {
 	if k := s.node.kubelet.get(); k != nil {
 		return k.Why(namespace, name)

@@ -14,6 +14,6 @@
 //
 //	lock ─▶ cluster.json ─▶ join, certificates ─▶ informers ─▶ node agent ─▶ Ready
 //
-// On shutdown, the API server stops after the leader elections, and the stores are closed last.
-// Containers keep running: the keeper is their parent, and the next start finds them again.
+// On shutdown, the API server stops after the leader elections, and the stores are closed last. Containers keep
+// running: their parent is the separate proa-keeper process, and the next start finds them again.
 package app

@@ -16,7 +16,7 @@ func (s *system) hostSocket() func(domain, typ int) (fd int, err error) {
 	return nil
 }
 
-// isPrimary reports whether this node provides the kubelet's well-known port and directories.
+// isPrimary reports whether this node owns port 10250 and the standard kubelet directories, such as /var/lib/kubelet.
 func (s *system) isPrimary() bool {
 	if s.enclave != nil {
 		return s.enclave.OwnsKubeletDirs()

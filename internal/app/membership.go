@@ -22,7 +22,8 @@ func (s *system) joinAndStartServer(ctx context.Context, components *errgroup.Gr
 	s.controlPlane.etcd.set(attempt.Store)
 	if err = s.startServer(ctx, components, began); err != nil {
 		components.Go(func() error {
-			<-ctx.Done() // a node that is still running would register again after the rollback
+			// Wait for shutdown first, because a running node would register again after the rollback.
+			<-ctx.Done()
 			if err := attempt.RollBack(context.WithoutCancel(ctx)); err != nil {
 				s.log.Error("Failed to roll the join back", "err", err)
 			}
@@ -32,8 +33,8 @@ func (s *system) joinAndStartServer(ctx context.Context, components *errgroup.Gr
 	return err
 }
 
-// openSharedState opens the embedded etcd of a server that may have peers, and stops the server when a newer
-// incarnation of the cluster (from a restore or recovery) appears.
+// openSharedState opens the embedded etcd if the cluster may have other servers. It also arranges for this server to
+// stop if a restore or recovery on another server supersedes the local etcd data.
 func (s *system) openSharedState(ctx context.Context, components *errgroup.Group) error {
 	if s.cluster.Etcd != nil {
 		return nil
@@ -43,7 +44,8 @@ func (s *system) openSharedState(ctx context.Context, components *errgroup.Group
 			return err
 		}
 	}
-	if store := s.controlPlane.etcd.get(); store != nil { // the etcd member can be removed or halted during startup, too
+	// Supervise the etcd member right away, because it can be removed or halted during startup.
+	if store := s.controlPlane.etcd.get(); store != nil {
 		components.Go(func() error { return etcdmember.Supervise(ctx, store) })
 	}
 	allAlive := func() bool { return etcdmember.AllAlive(s.controlPlane.etcd.get(), s.controlPlane.servers.get()) }

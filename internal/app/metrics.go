@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/processmetrics"
 )
 
-// registerProcessMetrics adds the metrics of this process to those that the API server serves. The registry belongs to
-// the process, not to a cluster.
+// registerProcessMetrics adds the metrics of this process to those that the API server serves. It runs only once,
+// because the metrics registry is global.
 var registerProcessMetrics = sync.OnceFunc(func() {
 	processmetrics.CountRequests()
 	legacyregistry.RawMustRegister(append(processmetrics.Collectors(), etcd.Metrics())...)

@@ -56,7 +56,8 @@ func (s *system) startNode(ctx context.Context, identity nodeIdentity, clients *
 	return s.await(ctx, s.node.kubelet.get().Registrar.Ready())
 }
 
-// listenKubelet determines whether this is the primary cluster, and opens the node's HTTPS port.
+// listenKubelet determines whether this node may use the standard kubelet port and directories, and opens the node's
+// HTTPS port.
 func (s *system) listenKubelet() (err error) {
 	s.node.primary = s.isPrimary()
 	s.node.listener, err = host.ListenKubelet(s.layout, &s.cluster, int(s.node.settings.Port), s.node.primary, s.log)

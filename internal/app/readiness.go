@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// await waits until done is closed, or until there is a problem that the user must fix, such as a
-// full disk or missing CNI plugins. The cluster keeps running then, because the fix may need its API.
+// await waits until done is closed, or until there is a problem that the user must fix, such as a full disk or missing
+// CNI plugins. Such a problem is not returned as an error, because the user may need the API to fix it.
 func (s *system) await(ctx context.Context, done <-chan struct{}) error {
 	ticks := time.NewTicker(time.Second)
 	defer ticks.Stop()

@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry"
 )
 
-// startRegistry connects the API server to the cluster's registry, and runs the registry on this server if --registry
-// is set. It must be called before the API server serves, or nodes would conclude that there is no registry.
+// startRegistry connects the API server to the cluster's image registry, and runs the registry on this server if
+// --registry is set. It must be called before the API server serves, or nodes would conclude that there is no registry.
 func (s *system) startRegistry(ctx context.Context, components *errgroup.Group) error {
 	api := s.controlPlane.api.get()
 	cluster, err := connect.FromConfig(api.LoopbackConfig())

@@ -5,7 +5,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// Role determines which components a process runs. It is fixed before the first one starts.
+// Role determines which components a process runs. It is fixed before any component starts.
 type Role int
 
 const (

@@ -37,7 +37,8 @@ func (s *system) status() control.Status {
 	return s.safeMode.State().AddTo(st, s.layout)
 }
 
-// statusWithoutProblem also runs during startup, so it reports only the components that exist so far.
+// statusWithoutProblem returns the status with the Problem field unset. It may be called during startup, and then
+// reports only the components that exist so far.
 func (s *system) statusWithoutProblem() control.Status {
 	ready, stage := s.progress.Get()
 	st := control.Status{
@@ -64,7 +65,8 @@ func (s *system) statusWithoutProblem() control.Status {
 		}
 		st.APIServer, st.Kubeconfig = s.cluster.URL(), s.layout.Kubeconfig()
 	}
-	if proxy, err := s.proxy.Configured(); err == nil { // image pulls report an invalid proxy configuration
+	// Ignore an invalid proxy configuration here, because image pulls report it.
+	if proxy, err := s.proxy.Configured(); err == nil {
 		st.Proxy = proxy.String()
 	}
 	if s.config.CRISocket != "" {

@@ -47,7 +47,7 @@ type system struct {
 	proxy       httpproxy.Source
 	progress    startup.State
 	safeMode    *safemode.Guard
-	enclave     *enclave.Enclave // nil unless this process runs in an enclave
+	enclave     *enclave.Enclave // nil unless this process runs in dedicated namespaces
 
 	controlPlane controlPlaneSlots
 	node         nodeSlots
@@ -58,7 +58,7 @@ type system struct {
 	netcheck     netcheck.Checker
 }
 
-// controlPlaneSlots are used by roles with a control plane.
+// controlPlaneSlots holds the control plane components. They are unset if this process runs no control plane.
 type controlPlaneSlots struct {
 	etcd        slot[etcd.Store]
 	credentials slot[credentials.Set]
@@ -72,17 +72,17 @@ type controlPlaneSlots struct {
 	scheduler   leader.Scheduler
 }
 
-// nodeSlots are used by roles with a node.
+// nodeSlots holds the node components. They are unset if this process runs no node.
 type nodeSlots struct {
 	// These fields are set before any of the components starts.
 	settings            *settings.Settings
 	credentialProviders execute.CredentialProviders
-	primary             bool         // see host.ClaimPrimary
+	primary             bool         // whether the node owns the standard kubelet port and directories
 	listener            net.Listener // listener of the node's HTTPS server
 
 	member  slot[join.Member] // only for RoleAgent
 	kubelet slot[kubelet.Kubelet]
-	nodes   corelisters.NodeLister // read only after startup is complete
+	nodes   corelisters.NodeLister // must not be read until startup is complete
 }
 
 // slot holds a component. It is safe for concurrent use, because the control socket serves requests

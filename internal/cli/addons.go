@@ -73,7 +73,8 @@ func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config)
 	}
 }
 
-// ingressPort returns the addon's HTTP port on localhost, or 0 if it is not assigned yet. Errors are permanent.
+// ingressPort returns the addon's HTTP port on localhost, or 0 if it is not assigned yet. An error means that waiting
+// longer will not help.
 func ingressPort(status control.Status) (uint16, error) {
 	for _, f := range status.Localhost {
 		switch {

@@ -150,7 +150,8 @@ func (b clusterBackup) check(ctx context.Context, absent []absentVolume) error {
 	if len(absent) == 0 {
 		return nil
 	}
-	if now, err := listVolumes(ctx, b.layout); err == nil { // volumes that are being deleted do not count as missing
+	// List the volumes again, so that deleted and terminating ones are not reported as missing.
+	if now, err := listVolumes(ctx, b.layout); err == nil {
 		absent = slices.DeleteFunc(absent, func(v absentVolume) bool {
 			return !slices.ContainsFunc(now, func(n v1.PersistentVolume) bool { return n.UID == v.UID && n.DeletionTimestamp == nil })
 		})

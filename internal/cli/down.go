@@ -108,7 +108,7 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 	if err := withNotice(progress, "Stopping", func() error { return lifecycle.Stop(ctx, l, purge) }); err != nil {
 		return err
 	}
-	deleteNode(ctx, progress) // must follow the stop, or the node would re-register
+	deleteNode(ctx, progress) // runs after the server has stopped, or the node would register again
 	if purge {
 		defer userconfig.RemoveContexts(ctx, out, progress, l, contexts)
 	}

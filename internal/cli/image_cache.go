@@ -86,8 +86,8 @@ func newImageCacheInfo() *cobra.Command {
 	return cmd
 }
 
-// useImageCache calls fn with the cache. The files in an unprivileged user's cache belong to subordinate IDs, so the
-// command then runs again in a user namespace.
+// useImageCache calls fn with the cache. The files in an unprivileged user's cache belong to subordinate IDs, so for
+// such a user it instead re-executes the command in a user namespace that maps those IDs.
 func useImageCache(cmd *cobra.Command, fn func(*layercache.Cache) error) error {
 	cache, err := datadir.ImageCache().Host()
 	switch {

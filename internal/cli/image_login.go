@@ -64,7 +64,8 @@ func runAs(helper *exec.Cmd, user userconfig.Account, dir string) {
 	if os.Geteuid() != 0 {
 		return
 	}
-	if user.Owner.UID == 0 || !usersDir { // after `su -m`, $HOME may belong to another user
+	// The helper will run as root. Check who owns its configuration: after `su -m`, $HOME may be another user's.
+	if user.Owner.UID == 0 || !usersDir {
 		path := filepath.Join(dir, "config.json")
 		if stat := new(syscall.Stat_t); syscall.Stat(path, stat) != nil || stat.Uid != 0 {
 			helper.Err = fmt.Errorf("refusing to run the credential helper as root, because root does not own %s", path)

@@ -51,8 +51,8 @@ func (s *imageStores) printObstacles(ctx context.Context, w io.Writer, imported 
 	}
 }
 
-// onlyNamed replaces the images' tags with the given names, if there are any. An image may also have tags pulled from a
-// registry, and the advice of printObstacles does not apply to those tags.
+// onlyNamed replaces each image's tags with the given names, if there are any. This limits the warnings of
+// printObstacles to the names just imported; the same image may have other tags that were pulled from a registry.
 func onlyNamed(imported []images.Image, names []string) []images.Image {
 	for i := 0; len(names) > 0 && i < len(imported); i++ {
 		imported[i].Tags = nil
@@ -65,7 +65,7 @@ func onlyNamed(imported []images.Image, names []string) []images.Image {
 }
 
 // openNodes connects to the cluster and returns the nodes that receive an import. By default, these are the server's
-// node followed by its local nodes.
+// node followed by the additional nodes on the same host.
 func (s *imageStores) openNodes(ctx context.Context) (*connect.Cluster, []string, error) {
 	if s.namesNodes() {
 		return s.open(ctx, s.findCluster)

@@ -83,7 +83,8 @@ func joinFlags(f *pflag.FlagSet, c *config.Config) {
 	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "when joining as a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
 	f.StringVar(&c.Join.CAHash, "ca-hash", "", "hash of the cluster's CA key, as sha256:HASH, used to verify the server")
 	nodeFlags(f, c)
-	// A server that rejoins inherits its saved control plane flags, such as the audit policy.
+	// Add the control plane flags as hidden flags, so that a rejoining server can inherit their saved values, such as
+	// the audit policy.
 	var server cobra.Command
 	serverFlags(&server, c)
 	server.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -101,7 +102,7 @@ func readToken(c *config.Config) {
 	_ = os.Unsetenv(config.TokenEnv)
 }
 
-// completeJoin adds the token from the environment and the data directory to the configuration.
+// completeJoin fills in c's data directory and, if --token is unset, reads the join token from the environment.
 func completeJoin(c *config.Config, findCluster clusterFinder) (err error) {
 	readToken(c)
 	if c.Layout, err = findCluster(); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // checkCopies makes `kubectl cp` warn about files that it will not copy. kubectl treats local file names as glob
-// patterns, so it silently skips [slug].js, or copies s.js instead.
+// patterns, so a file named "[slug].js" is silently skipped, or a match such as "s.js" is copied instead.
 func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	cp, _, err := kubectl.Find([]string{"cp"})
 	if err != nil || cp.Run == nil {

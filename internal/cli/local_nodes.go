@@ -36,8 +36,8 @@ func (n *nodeCount) Set(text string) error {
 	return nil
 }
 
-// upLocalNodes adds the nodes requested by --nodes, and waits for all local nodes. If --nodes is not set, a node that
-// fails to start causes only a warning.
+// upLocalNodes adds the nodes requested by --nodes, and waits for all additional nodes on this host to be Ready. If
+// --nodes is not set, a node that fails to start causes only a warning.
 func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config, began time.Time) error {
 	if c.Nodes <= 1 && !localnode.Exist(c.Layout) {
 		return nil
@@ -86,7 +86,7 @@ func newLocalNodeAgent(run lifecycle.RunFunc) *cobra.Command {
 	}
 }
 
-// dialLocalNodes returns a client for managing local nodes, and the status of the running server.
+// dialLocalNodes returns a client for managing the additional nodes on this host, and the status of the running server.
 func dialLocalNodes(ctx context.Context, findCluster clusterFinder) (control.LocalNodes, control.Status, error) {
 	l, err := findCluster()
 	if err != nil {

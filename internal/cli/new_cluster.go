@@ -18,9 +18,9 @@ import (
 
 const apiPortFlag = "api-port"
 
-// registerCluster registers a cluster other than the default one, and chooses a free API port if the cluster is new. It
-// does nothing inside the rootless namespaces, where the host's ports are not visible. The caller calls release when
-// the command ends.
+// registerCluster makes a non-default cluster visible to `proa list`, and chooses a free API port if the cluster is
+// new. It does nothing inside the rootless namespaces, where the host's ports are not visible. The caller calls release
+// when the command ends.
 func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err error) {
 	l := c.Layout
 	name := datadir.NameOf(l.Data)

@@ -49,7 +49,7 @@ func explainUnknown(root *cobra.Command, args []string) error {
 	return nil
 }
 
-// noOperands is like cobra.NoArgs, but its error suggests the flag that the stray argument was probably meant for.
+// noOperands is like cobra.NoArgs, but its error suggests the flag that the unexpected argument was probably meant for.
 func noOperands(cmd *cobra.Command, args []string) error {
 	var flag string
 	switch {

@@ -143,7 +143,8 @@ func (c clusterRanges) add(ctx context.Context, wanted []netip.Prefix, force boo
 // checkUnused returns an error if the API shows that Services or hosts have addresses in the range.
 func checkUnused(r netip.Prefix, services []networkingv1.ServiceCIDR, nodes []v1.Node) error {
 	for _, s := range services {
-		if used, _ := config.ParseRanges(s.Spec.CIDRs); slices.ContainsFunc(used, r.Overlaps) { // the API server validates CIDRs
+		// Ignore the parse error, because the API server has validated the CIDRs.
+		if used, _ := config.ParseRanges(s.Spec.CIDRs); slices.ContainsFunc(used, r.Overlaps) {
 			return fmt.Errorf("range %s overlaps the ServiceCIDR %s", r, s.Name)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/node/nodeconfig"
 )
 
-// prepareRuntime provides the binaries of the built-in container runtime, if the node uses it.
+// prepareRuntime builds the built-in container runtime's binaries if they are missing and the node needs them.
 func prepareRuntime(ctx context.Context, progress io.Writer, c config.Config) error {
 	if !usesBuiltInRuntime(c) {
 		return nil

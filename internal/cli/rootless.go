@@ -21,7 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// rerunRootless runs a command that needs root again in the namespaces of the caller's rootless cluster.
+// rerunRootless re-executes the current command as root inside the user namespace of the caller's rootless cluster.
 func rerunRootless(ctx context.Context, l layout.Layout, lifetime rootless.Lifetime) error {
 	if datadir.NeedsRoot(l) {
 		return process.ErrNotRoot

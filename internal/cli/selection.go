@@ -155,7 +155,8 @@ func unknownName(cmd *cobra.Command, source, name string) error {
 
 // implicit returns the data directory to use when the user has not selected a cluster.
 func (s *selection) implicit() (string, error) {
-	if ephemeral, _ := s.cmd.Flags().GetBool("ephemeral"); ephemeral { // a temporary directory is assigned later
+	// The default is only a placeholder here: an ephemeral cluster gets a temporary directory later.
+	if ephemeral, _ := s.cmd.Flags().GetBool("ephemeral"); ephemeral {
 		return datadir.Default(), nil
 	}
 	if name := userconfig.DroppedBySudo(datadir.NameEnv); name != "" && name != datadir.DefaultName {
@@ -211,8 +212,8 @@ func (s *selection) warnOfOwnName() {
 	}
 }
 
-// selects reports whether the named cluster exists and matches --data-dir, if that flag is set. A command that is rerun
-// in the rootless namespaces receives both a name and --data-dir.
+// selects reports whether the named cluster exists and matches --data-dir, if that flag is set. Both can be given,
+// because --data-dir is added when a command is re-executed in the rootless namespaces.
 func (s *selection) selects(name string) bool {
 	if datadir.CheckName(name) != nil {
 		return false

@@ -127,7 +127,7 @@ func (p *prefixes) Set(text string) error {
 	return nil
 }
 
-// auditLogMiB is the default size of an audit log.
+// auditLogMiB is the default size at which the audit log is rotated.
 const auditLogMiB = 100
 
 // auditFlags adds the audit flags, using kube-apiserver's flag names.

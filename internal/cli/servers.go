@@ -22,9 +22,9 @@ import (
 // serverTimeout bounds a request to one server.
 const serverTimeout = 5 * time.Second
 
-// currentServers returns the cluster's servers as HOST:PORT. The saved list is derived from Node objects, so it
-// includes former servers after a restore or recovery. If the local server cannot report the current members, the saved
-// list is returned unfiltered.
+// currentServers returns the cluster's servers as HOST:PORT. It filters the saved server list by current membership,
+// because that list is derived from Node objects and still includes former servers after a restore or recovery. If the
+// local server cannot report the members, the list is returned unfiltered.
 func currentServers(ctx context.Context, l layout.Layout) []string {
 	saved := join.Servers(l.Node())
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)

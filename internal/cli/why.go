@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/why"
 )
 
-// recentDecisions is the number of decisions that are shown without --all.
+// recentDecisions is the number of the node agent's latest decisions about a pod that are shown without --all.
 const recentDecisions = 12
 
 // affectedShown is the number of affected objects per finding that are shown without --all.

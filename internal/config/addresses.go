@@ -65,7 +65,8 @@ func (c Cluster) Subnets() (all []podnet.Subnet) {
 	pods := c.PodRanges()
 	for i, r := range c.Ranges.Clusters() {
 		s := podnet.Subnet{Pods: pods[i], Cluster: r, Service: podnet.InFamily(c.Ranges.Services(), r.Addr()), Added: nft.FamilyOf(r.Addr()).Only(c.Ranges.Added)}
-		// A newly joined node does not yet know the CIDRs added by `proa pod-cidr add`.
+		// If no known cluster CIDR contains the node's pod CIDR, add the pod CIDR itself. This happens on a newly
+		// joined node, which has not yet learned the ranges from `proa pod-cidr add`.
 		if !podnet.Containing(c.Ranges.Pods(), s.Pods).IsValid() {
 			s.Added = append(s.Added, s.Pods)
 		}

@@ -68,8 +68,8 @@ type Config struct {
 	Renewed func(ctx context.Context) error
 }
 
-// NodeFiles returns the layout that holds the node's configuration files, such as registries.yaml. A local node uses
-// its server's files.
+// NodeFiles returns the layout that holds the node's configuration files, such as registries.yaml. An additional node
+// on a server's host uses that server's files.
 func (c Config) NodeFiles() layout.Layout { return cmp.Or(c.Owner, c.Layout) }
 
 // IsLocalNode reports whether this process is an additional node on its server's host.
@@ -115,7 +115,7 @@ type Node struct {
 	ManifestPath, ManifestURL string
 	ManifestURLHeaders        []string // name:value
 	MaxPods                   int
-	EvictionHard              []string // signal<amount
+	EvictionHard              []string // thresholds such as memory.available<100Mi
 	Labels                    []string // key=value
 	Taints                    []string // key=value:effect
 	CredentialProviders       string   // CredentialProviderConfig path; defaults to credential-providers.yaml in the data directory

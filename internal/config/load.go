@@ -57,7 +57,8 @@ func (c Cluster) with(want Config) (Cluster, error) {
 		}
 	}
 	switch {
-	// This server is rejoining, or its systemd service still passes the original join flags.
+	// Ignore --server on an existing server. Either it is rejoining, or its systemd service still passes the original
+	// join flags.
 	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0):
 	case want.Join.Server != "" && c.Server == "":
 		return Cluster{}, errors.New("the data directory already holds a cluster: choose another directory with --data-dir, or delete the cluster with `proa down --purge`")

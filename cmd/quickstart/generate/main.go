@@ -1,5 +1,5 @@
 // Command generate builds cmd/quickstart and writes the quickstart image as an OCI archive. The image is uncompressed
-// because a new cluster imports it during startup.
+// so that a new cluster, which imports it during startup, spends no time decompressing it.
 package main
 
 import (

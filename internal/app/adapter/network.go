@@ -83,7 +83,8 @@ func (n PodNetwork) attachByPlugins(ctx context.Context, r cri.AttachRequest) ([
 	return n.Plugins.Attach(ctx, pod)
 }
 
-// Detach detaches the pod from both networks, because the settings may have changed since it was attached.
+// Detach detaches the pod from both the CNI plugins and the built-in network, because the choice between them may have
+// changed since it was attached.
 func (n PodNetwork) Detach(ctx context.Context, sandboxID string) error {
 	if n.Policies != nil {
 		if err := n.Policies.Detach(sandboxID); err != nil {

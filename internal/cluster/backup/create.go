@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Staging returns the directory in which a cluster's files are prepared for Install. While it exists, no server creates
-// an empty cluster in the data directory.
+// Staging returns the directory in which a cluster's files are prepared for Install. While that directory exists, a
+// server refuses to create a new cluster in the data directory.
 func Staging(l layout.Layout) layout.Layout {
 	return layout.Layout{Data: filepath.Join(l.Data, stagingName)}
 }

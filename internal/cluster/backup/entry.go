@@ -27,7 +27,7 @@ type inode struct{ dev, ino uint64 }
 // disk.
 func (a *archive) tree(dir, name string) error {
 	target, err := filepath.EvalSymlinks(dir)
-	if errors.Is(err, fs.ErrNotExist) { // there is no volume yet
+	if errors.Is(err, fs.ErrNotExist) { // nothing to archive, as before the first volume is created
 		return nil
 	}
 	if err != nil {
@@ -36,8 +36,9 @@ func (a *archive) tree(dir, name string) error {
 	return a.entry(target, name)
 }
 
-// entry archives a file, or a directory with its contents. Pods may replace the last element of path at any time, but
-// must not control its parents. A file that is concurrently removed or changes its type is skipped.
+// entry archives a file, or a directory with its contents. It is safe if a pod replaces the file concurrently, but the
+// caller must ensure that pods cannot replace the parent directories in path. A file that is concurrently removed or
+// changes its type is skipped.
 func (a *archive) entry(path, name string) error {
 	if err := a.ctx.Err(); err != nil {
 		return err
@@ -112,7 +113,7 @@ func headerOf(info fs.FileInfo, path, name string) (header *tar.Header, err erro
 		return nil, err
 	}
 	header.Name, header.Format = name, tar.FormatPAX
-	header.Uname, header.Gname = "", "" // the host's user names do not apply to containers' IDs
+	header.Uname, header.Gname = "", "" // keep only numeric IDs; host user names mean nothing in containers
 	header.PAXRecords, err = xattrs(path)
 	return header, err
 }
@@ -170,7 +171,7 @@ func xattrs(path string) (map[string]string, error) {
 	}
 	records := map[string]string{}
 	for name := range bytes.SplitSeq(bytes.TrimRight(names[:size], "\x00"), []byte{0}) {
-		value := make([]byte, 64<<10) // the kernel's limit
+		value := make([]byte, 64<<10) // the kernel's maximum size of an attribute value
 		n, err := unix.Lgetxattr(path, string(name), value)
 		if err != nil {
 			return nil, fmt.Errorf("extended attribute %q: %w", name, err)

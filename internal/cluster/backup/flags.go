@@ -19,13 +19,16 @@ func isPortable(name string) bool { return slices.Contains(portableFlags, name) 
 // backup.
 func savedFlags(l layout.Layout) settings.Values {
 	saved, _ := settings.Load(settings.Path(l))
-	delete(saved, "encryption-provider-config") // a restore puts this flag's file at the default path
+	// This flag is not needed after a restore, which puts the encryption configuration at the default path.
+	delete(saved, "encryption-provider-config")
 	return saved.Masked()
 }
 
-// stageFlags stages the portable flags of a backup, unless the data directory has saved flags of its own.
+// stageFlags writes a backup's host-independent flags to the staging directory, unless the data directory already has
+// saved flags.
 func stageFlags(flags settings.Values, l, staging layout.Layout) error {
-	if own, _ := settings.Load(settings.Path(l)); own != nil || len(flags) == 0 { // a corrupt file is replaced
+	// Ignore a load error, so that the backup's flags replace a corrupt settings file.
+	if own, _ := settings.Load(settings.Path(l)); own != nil || len(flags) == 0 {
 		return nil
 	}
 	return flags.Only(isPortable).Save(settings.Path(staging))

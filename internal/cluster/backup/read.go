@@ -186,7 +186,7 @@ func (x *extractor) create(name string, header *tar.Header, content io.Reader) e
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(f, content) // install flushes the whole file system
+		_, err = io.Copy(f, content) // no fsync here: install syncs the whole file system later
 		return errors.Join(err, f.Close())
 	case tar.TypeFifo, tar.TypeChar, tar.TypeBlock:
 		return x.node(name, header)

@@ -18,13 +18,12 @@ import (
 type RestoreConfig struct {
 	Layout layout.Layout
 	File   string // the backup
-	// SettingsOnly restores cluster.json, the keys and missing settings, and keeps the
-	// state and the volumes.
+	// SettingsOnly restores cluster.json, the keys and missing settings, and keeps the etcd data and the volumes.
 	SettingsOnly bool
-	// VolumesOf, if set, names a node whose volumes are restored, and nothing else.
+	// VolumesOf, if set, restricts the restore to the volumes of the named node.
 	VolumesOf string
 	Progress  func(stage string)
-	// Check, if set, can reject the backup once its files are in the staging layout.
+	// Check, if set, can reject the backup once its files have been extracted to the staging directory.
 	Check func(info Info, staging layout.Layout) error
 	// Database creates etcd's data directory dir from a snapshot.
 	Database func(file, dir string) error

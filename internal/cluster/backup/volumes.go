@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// nodesName is the archive directory for the volumes of all nodes except Info.Node.
+// nodesName is the archive directory for the volumes of all nodes except the one on which the backup was taken.
 const nodesName = "nodes"
 
 // maxVolumes limits the volumes per node, because Merge keeps their names in memory.
@@ -67,7 +67,8 @@ func (a *archive) addNode(node string, fetch func(string) (io.ReadCloser, error)
 	defer r.Close()
 	dir := path.Join(nodesName, node, volumesName)
 	_, err = read(r, func(header *tar.Header, content io.Reader) error {
-		if !slices.Contains(fileTypes, header.Typeflag) { // includes PAX global headers, whose path cannot be rewritten
+		// This also rejects PAX global headers, whose path cannot be rewritten.
+		if !slices.Contains(fileTypes, header.Typeflag) {
 			return fmt.Errorf("%w: file of unknown type %q", ErrCorrupt, header.Typeflag)
 		}
 		if !move(header, volumesName, dir) {
@@ -170,13 +171,14 @@ func extractVolumes(r io.Reader, dir, node string) (Info, error) {
 	return info, x.finish()
 }
 
-// OtherNodes returns Info.Nodes of a backup, or nil if the file cannot be read.
+// OtherNodes returns the nodes whose volumes a backup includes, except the node on which it was taken. It returns nil
+// if the file cannot be read.
 func OtherNodes(file string) []string {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	info, _ := readAll(f, func(Info) error { return io.EOF }, nil) // stops after the metadata
+	info, _ := readAll(f, func(Info) error { return io.EOF }, nil) // returning io.EOF stops the read after the metadata
 	return info.Nodes
 }

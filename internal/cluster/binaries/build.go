@@ -20,7 +20,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// systemCache holds the binaries that were built for root. Unlike a home directory, it is the same for sudo and systemd.
+// systemCache holds the binaries that were built for root. Unlike a home directory, its path is the same whether proa
+// runs under sudo or systemd.
 const systemCache = "/var/cache/proa"
 
 // cacheDir returns the directory for the binaries that belong to this build of proa.
@@ -63,7 +64,8 @@ type builder struct {
 const buildScript = `sh internal/runtime/pause/keeper.sh "$1" "$2" && sh internal/controlplane/addons/gateway-api.sh "$1" &&
 go run ./cmd/quickstart/generate -o "$1/quickstart.tar"`
 
-// install builds the binaries into dir. The keeper is written last, so an interrupted build is repeated.
+// install builds the binaries into dir. It writes proa-keeper last, because that file's presence marks the build as
+// complete.
 func (b builder) install(ctx context.Context, progress io.Writer, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

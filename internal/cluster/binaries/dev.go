@@ -16,8 +16,8 @@ import (
 // Dir returns the directory of the binaries that proa starts, and builds them if they are missing.
 func Dir(layout.Layout) (string, error) { return provide(context.Background(), os.Stderr) }
 
-// Prepare builds the binaries if they are missing. Commands call it before they start a server, which has neither the
-// user's environment nor a terminal for the progress.
+// Prepare builds the binaries if they are missing. Commands call it before they start a server, because the server has
+// neither the user's build environment nor a terminal on which to show progress.
 func Prepare(ctx context.Context, progress io.Writer) error {
 	_, err := provide(ctx, progress)
 	return err
@@ -58,7 +58,7 @@ func Location() (string, error) {
 	return cacheDir()
 }
 
-// GatewayAPI returns the CRDs of the Gateway API, which the build puts next to the keeper.
+// GatewayAPI returns the CRDs of the Gateway API, which the build puts next to the proa-keeper binary.
 func GatewayAPI() ([]byte, error) {
 	dir, err := Location()
 	if err != nil {

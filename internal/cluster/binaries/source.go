@@ -88,7 +88,7 @@ func moduleCache() string {
 
 // findGo returns the directory of the go command, which sudo usually removes from PATH.
 func findGo(users trusted) (string, error) {
-	// The toolchain that built this executable is new enough.
+	// Prefer the toolchain that built this executable, because it is known to be new enough.
 	if root := runtime.GOROOT(); filepath.IsAbs(root) && cmp.Or(users.check(root), users.check(filepath.Join(root, "bin", "go"))) == nil {
 		return filepath.Join(root, "bin"), nil
 	}
@@ -100,7 +100,7 @@ func findGo(users trusted) (string, error) {
 	return "", errors.New("proa-keeper is missing, and building it needs Go on PATH: install Go, " + otherWays)
 }
 
-// checkCompiler names the system packages to install if the keeper's C code cannot be built.
+// checkCompiler returns an error that lists the packages to install if the C compiler or libseccomp is missing.
 func checkCompiler() error {
 	_, err := exec.LookPath(cmp.Or(os.Getenv("CC"), "gcc"))
 	if err == nil && exec.Command("pkg-config", "--exists", "libseccomp").Run() == nil {

@@ -61,7 +61,8 @@ func (t trusted) checkStep(path string, ancestor bool) error {
 		return err
 	}
 	stat, mode := info.Sys().(*syscall.Stat_t), info.Mode()
-	// In a rootless cluster's namespace, files of the host's root and of other users all appear as overflowUID.
+	// In a rootless cluster's namespace, files of the host's root and of other users all appear to be owned by
+	// overflowUID. Accept that owner for parent directories only.
 	if unknown := ancestor && stat.Uid == overflowUID && rootless.Inside(); !unknown && !slices.Contains(t, int(stat.Uid)) {
 		return fmt.Errorf("%s belongs to another user", path)
 	}

@@ -24,9 +24,9 @@ import (
 // cleanupGracePeriod is the time between SIGTERM and SIGKILL for containers that Run stops.
 const cleanupGracePeriod = 2 * time.Second
 
-// Run removes all of a cluster's resources that outlive its server: containers, keeper, mounts, network links, nftables
-// tables and cgroups; with purge also the data directory. It finds them in the kernel, not in records of the server, so
-// that it works after any crash. Local nodes are included.
+// Run removes all of a cluster's resources that outlive its server: containers, proa-keeper, mounts, network links,
+// nftables tables and cgroups; with purge also the data directory. It finds them in the kernel, not in records of the
+// server, so that it works after any crash. It also cleans up the cluster's additional nodes on this host.
 func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	unlock, err := host.Lock(ctx, l)
 	if err != nil {
@@ -69,12 +69,12 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	return nil
 }
 
-// stopKeeper sends SIGTERM to all containers, waits for up to cleanupGracePeriod, and tells the keeper to kill the
-// remaining containers and exit.
+// stopKeeper sends SIGTERM to all containers, waits for up to cleanupGracePeriod, and tells their parent process,
+// proa-keeper, to kill the remaining containers and exit.
 func stopKeeper(ctx context.Context, l layout.Layout) error {
 	client, err := keeper.Dial(ctx, l.KeeperSocket())
 	if err != nil {
-		return nil // no keeper runs
+		return nil // proa-keeper is not running
 	}
 	defer client.Close()
 	running, err := client.Containers(ctx)

@@ -20,14 +20,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// unmountData unmounts the mounts of the node and its pods in the data directory: everything inside the directories
-// of pods, CSI drivers and volumes. Any other mount is the user's, as are all mounts in a directory that proa never used.
+// unmountData unmounts the mounts of the node and its pods in the data directory: everything inside the directories of
+// pods, CSI drivers and volumes. It leaves other mounts alone, because they belong to the user, and does nothing if
+// proa never used the directory.
 func unmountData(l layout.Layout) error {
 	foreign, err := l.ForeignFiles()
 	if err != nil || !l.Used() {
 		return err
 	}
-	// The host directories are removed first, because that also unmounts the propagated mounts in /var/lib/kubelet.
+	// Release the standard kubelet directories first, which also unmounts the mounts propagated to /var/lib/kubelet.
 	errs := []error{host.Dirs(l).Remove(), unmountBelow(l.Pods(), 1), unmountBelow(l.Plugins(), 1)}
 	if !slices.Contains(foreign, filepath.Base(l.Storage())) {
 		entries, _ := os.ReadDir(l.Storage()) // the directory does not exist until the first volume is created
@@ -71,7 +72,8 @@ func removeData(ctx context.Context, l layout.Layout) error {
 		nodes = append(nodes, l)
 	}
 	for _, node := range nodes {
-		if err := images.LeaveCache(ctx, node.Images()); err != nil { // the cache notices the deletion later
+		// A failure is only logged, because the layer cache later detects that the image store was deleted.
+		if err := images.LeaveCache(ctx, node.Images()); err != nil {
 			slog.Warn("Failed to release layers in the image cache", "err", err)
 		}
 	}
@@ -105,9 +107,10 @@ func ownPaths(l layout.Layout) (paths []string, err error) {
 	return paths, err
 }
 
-// withoutMounts returns the paths to delete, given the mounts at and below them. A disk mounted at a directory that
-// only proa writes to is emptied. On a disk mounted for volumes, only the volumes are deleted. Other disks are left
-// unchanged. A deeper mount is an error: it may be a directory of the host or a remote volume.
+// withoutMounts adjusts the paths to delete for disks that the user has mounted on them. A disk at a directory that
+// only proa writes to is emptied. On a disk at the storage directory, only the volumes are deleted. Other disks are
+// skipped. A mount nested below a path to delete is an error, because it may expose a host directory or a remote
+// volume.
 func withoutMounts(l layout.Layout, paths []string, mounted []*mountinfo.Info) (remove []string, err error) {
 	for _, path := range paths {
 		isMount := slices.ContainsFunc(mounted, func(m *mountinfo.Info) bool { return m.Mountpoint == path })

@@ -20,7 +20,8 @@ import (
 // AsCaller connects to a cluster on this host with its context in the caller's kubeconfig files, for a user who may not
 // open the control socket. It prefers the current context, and never uses another cluster's context.
 func AsCaller(files []string, l layout.Layout) (*Cluster, error) {
-	if datadir.NeedsRoot(l) && !fspath.Exists(l.Control()) { // every user can see the socket of a running server
+	// Any user can stat the control socket, so a missing socket means that the server is not running.
+	if datadir.NeedsRoot(l) && !fspath.Exists(l.Control()) {
 		return nil, control.ErrNotRunning
 	}
 	contexts := slices.DeleteFunc(kubeconfig.Entries(files), func(e kubeconfig.Entry) bool { return e.DataDir != l.Data })

@@ -29,8 +29,8 @@ type Cluster struct {
 	transport http.RoundTripper    // to the API server
 	server    *url.URL
 
-	LocalStatus control.Status  // zero unless this host's node is used
-	LocalNode   *control.Client // client of this host's node; nil unless that node is used
+	LocalStatus control.Status  // status of this host's node; zero if LocalNode is nil
+	LocalNode   *control.Client // client of this host's control socket; nil if connected only by kubeconfig
 }
 
 // Local connects through the process that runs on this host. If this host is a server whose process is not running,

@@ -12,7 +12,8 @@ import (
 
 const controlPlaneLabel, localNodeLabel = "node-role.kubernetes.io/control-plane", "proa.dev/local-node"
 
-// HostNodes returns the node of the server on this host, or the cluster's only node, followed by its local nodes.
+// HostNodes returns the node of the server on this host, or the cluster's only node, followed by the additional nodes
+// on this host.
 func (a *Cluster) HostNodes(ctx context.Context) ([]string, error) {
 	if err := a.RequireAPI(); err != nil {
 		return nil, err

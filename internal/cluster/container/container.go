@@ -32,7 +32,8 @@ func Prepare() error {
 	if err := os.Remove(stoppingFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	// Docker keeps /run across restarts, with records of namespaces and processes that no longer exist.
+	// Mount an empty tmpfs on the run directory. Docker preserves /run across restarts, so it would otherwise hold
+	// records of namespaces and processes that no longer exist.
 	if err := os.MkdirAll(layout.RunDir, 0o755); err != nil {
 		return err
 	}

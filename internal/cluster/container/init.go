@@ -50,7 +50,7 @@ func (i Init) Run(ctx context.Context) error {
 			cancel()
 		case status.ExitStatus() != 0:
 			return process.ExitCode(status.ExitStatus())
-		default: // a command in the container has stopped the server, and may start a new one
+		default: // clean exit: a command in the container stopped the server and may start another, so keep running
 			reapUntil(ctx, exited, noProcess)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // backupError is the HTTP trailer that carries the error of a backup that failed mid-stream.
 const backupError = "Proa-Error"
 
-// HandleBackup adds the route GET /backup?volumes=. backup writes the archive to w.
+// HandleBackup adds GET /backup?volumes=BOOL to mux. The backup callback writes the archive to w.
 func HandleBackup(mux *http.ServeMux, backup func(ctx context.Context, w io.Writer, volumes bool) error) {
 	mux.HandleFunc("GET /backup", func(w http.ResponseWriter, r *http.Request) {
 		volumes, err := strconv.ParseBool(r.URL.Query().Get("volumes"))

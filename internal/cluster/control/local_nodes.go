@@ -18,7 +18,7 @@ type LocalNodes interface {
 	Remove(ctx context.Context, r NodeRemoval) (deleted []NodeVolume, err error)
 }
 
-// NodeSpec holds the per-node settings of a local node, in command-line flag syntax.
+// NodeSpec holds the per-node settings of an additional node on the server's host, in command-line flag syntax.
 type NodeSpec struct {
 	Name    string   `json:"name"` // "" selects the next free worker-N name
 	Labels  []string `json:"labels,omitempty"`
@@ -99,7 +99,7 @@ func handleNodes[In, Out any](mux *http.ServeMux, name string, get func() (Local
 	})
 }
 
-// LocalNodes returns the server's local nodes.
+// LocalNodes returns a client that manages the additional nodes on the server's host.
 func (c *Client) LocalNodes() LocalNodes { return nodesClient{c} }
 
 type nodesClient struct{ client *Client }

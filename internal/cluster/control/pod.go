@@ -10,7 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// HandlePod adds GET /pod to mux. find returns nil for a pod that the node does not have.
+// HandlePod adds GET /pod to mux. The find callback returns nil for a pod that the node does not have.
 func HandlePod(mux *http.ServeMux, find func(ctx context.Context, namespace, name string) *v1.Pod) {
 	handlePodQuery(mux, "/pod", find)
 }

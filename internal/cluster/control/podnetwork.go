@@ -13,7 +13,8 @@ type networkProblem struct {
 	Problem string `json:"problem"` // "" if there is none
 }
 
-// HandlePodNetwork adds GET /pod-network to mux. check tests pod connectivity and may take several seconds.
+// HandlePodNetwork adds GET /pod-network to mux. The check callback tests pod connectivity and may take several
+// seconds.
 func HandlePodNetwork(mux *http.ServeMux, check func(context.Context) error) {
 	mux.HandleFunc("GET /pod-network", func(w http.ResponseWriter, r *http.Request) {
 		var result networkProblem

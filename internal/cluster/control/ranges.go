@@ -10,7 +10,8 @@ import (
 	"net/url"
 )
 
-// HandleRangeCheck adds GET /check-range?cidr= to mux. check returns why the host cannot use a range for pods.
+// HandleRangeCheck adds GET /check-range?cidr= to mux. The check callback returns an error if the host cannot use a
+// range for pods.
 func HandleRangeCheck(mux *http.ServeMux, check func(netip.Prefix) error) {
 	mux.HandleFunc("GET /check-range", func(w http.ResponseWriter, r *http.Request) {
 		cidr, err := netip.ParsePrefix(r.URL.Query().Get("cidr"))

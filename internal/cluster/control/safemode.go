@@ -19,7 +19,8 @@ type SafeMode struct {
 	Resume    string    `json:"resume"` // the command that ends safe mode, on the server's host
 }
 
-// HandleResume adds POST /resume to mux. resume reports whether the server was in safe mode.
+// HandleResume adds POST /resume to mux. The resume callback ends safe mode and reports whether the server was in safe
+// mode.
 func HandleResume(mux *http.ServeMux, resume func() (bool, error)) {
 	mux.HandleFunc("POST /resume", func(w http.ResponseWriter, _ *http.Request) {
 		resumed, err := resume()

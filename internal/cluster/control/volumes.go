@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// HandleVolumes adds POST /volumes to mux. write writes an archive of the node's volumes, which is incomplete after an
-// error. The method is POST so that permission to read nodes/proxy is not enough.
+// HandleVolumes adds POST /volumes to mux. The write callback produces an archive of the node's volumes, which is
+// incomplete after an error. The method is POST so that permission to read nodes/proxy does not grant access to volume
+// data.
 func HandleVolumes(mux *http.ServeMux, write func(context.Context, io.Writer) error) {
 	mux.HandleFunc("POST /volumes", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/zstd")

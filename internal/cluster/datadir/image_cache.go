@@ -10,8 +10,8 @@ import (
 )
 
 // ImageCache returns the image cache of this process's user. The default is next to the default data directory, and not
-// in /var/cache or ~/.cache, where cleanup tools could delete layers that running containers use. The container image
-// has no default, because only its data directory persists.
+// in /var/cache or ~/.cache, where cleanup tools could delete layers that running containers use. When proa itself runs
+// in a container, there is no default cache, because only the data directory persists.
 func ImageCache() layercache.Setting {
 	s := layercache.Setting{Selected: os.Getenv(layercache.Env)}
 	if os.Getenv(container.Env) == "" {

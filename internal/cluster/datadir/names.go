@@ -19,7 +19,8 @@ const (
 
 	// namedSuffix is appended to the default data directory to form the parent directory of named clusters.
 	namedSuffix = ".d"
-	// maxName keeps the paths of a rootless cluster's sockets within the kernel's limit of 107 bytes.
+	// maxName is the maximum length of a cluster name. It keeps the paths of a rootless cluster's sockets within the
+	// kernel's limit of 107 bytes.
 	maxName = 32
 )
 

@@ -6,7 +6,8 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// Current returns the enclave of the data directory if this process runs in it, and nil otherwise.
+// Current returns the data directory's enclave (its dedicated namespaces) if this process runs in it, and nil
+// otherwise.
 func Current(l layout.Layout) (*Enclave, error) {
 	e := &Enclave{layout: l}
 	if !e.Inside() {

@@ -17,16 +17,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// Config describes an enclave.
+// Config describes an enclave: a set of network, UTS and mount namespaces, linked to the host by a veth pair.
 type Config struct {
 	Layout    layout.Layout  // the layout's directories must exist
 	Hostname  string         // "" keeps the host's name
 	Group     string         // enclaves of one group reach each other without NAT; "" = none
-	Avoid     []netip.Prefix // ranges that the link's subnet must not overlap, although the host does not route them yet
+	Avoid     []netip.Prefix // ranges to avoid when choosing the veth's subnet, in addition to the host's routes
 	HostPorts []uint16       // TCP ports of the host that its firewalls must open to the enclave
 }
 
-// Enclave is a handle to existing namespaces. It holds no resources, and works both on the host and inside.
+// Enclave is a handle to existing namespaces. It holds no resources, and works both on the host and inside the
+// namespaces.
 type Enclave struct {
 	layout layout.Layout
 	record
@@ -64,7 +65,8 @@ func (e *Enclave) Gateway() netip.Addr { return e.Subnet.Addr().Next() }
 // started to use it for something else.
 func (e *Enclave) Addr() netip.Addr { return e.Gateway().Next() }
 
-// Ensure creates the enclave, or whatever part of it is missing. It must be called on the host.
+// Ensure creates the enclave's namespaces, veth link and firewall rules, or whichever of them are missing. It must be
+// called on the host.
 func Ensure(c Config) (*Enclave, error) {
 	unlock, err := filelock.Dir(c.Layout.Run)
 	if err != nil {
@@ -95,7 +97,8 @@ func Ensure(c Config) (*Enclave, error) {
 	return e, e.save()
 }
 
-// Open returns the enclave of a data directory. If there is none, the error wraps fs.ErrNotExist.
+// Open returns the existing enclave (dedicated namespaces) of a data directory. If there is none, the error wraps
+// fs.ErrNotExist.
 func Open(l layout.Layout) (*Enclave, error) {
 	e := &Enclave{layout: l}
 	if !isNamespace(e.pin(netNS)) {
@@ -107,10 +110,12 @@ func Open(l layout.Layout) (*Enclave, error) {
 	return e, nil
 }
 
-// Remove deletes an enclave, even a partially created one. Processes that still run in it lose their network.
+// Remove deletes an enclave's namespaces, veth link and firewall rules, even if only some exist. Processes that still
+// run in the namespaces lose their network.
 func Remove(l layout.Layout) error {
 	e := &Enclave{layout: l}
-	if err := e.load(); errors.Is(err, fs.ErrNotExist) { // without a record, the host's network was never changed
+	// The record is saved before the host's network is changed. If it is missing, only the namespaces need removal.
+	if err := e.load(); errors.Is(err, fs.ErrNotExist) {
 		return e.removeNamespaces()
 	}
 	detach := func() error { return errors.Join(e.removeLink(), packetfilter.Remove(l.ID)) }

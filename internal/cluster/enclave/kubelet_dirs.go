@@ -13,7 +13,7 @@ import (
 
 // coverKubeletDirs hides the host's /var/lib/kubelet and pod logs in the calling thread's mount namespace, so that the
 // DaemonSets of a node in the enclave use that node's directories instead. It does nothing unless all the directories
-// exist on the host, because new mount points would be left on the host.
+// exist on the host, because creating them as mount points would leave directories behind on the host.
 func (e *Enclave) coverKubeletDirs() error {
 	entries, err := os.ReadDir(hostdirs.Kubelet)
 	if err != nil || !fspath.Exists(hostdirs.PodLogs) || !fspath.Exists(hostdirs.ContainerLogs) {

@@ -19,7 +19,8 @@ import (
 
 const (
 	innerLink = "eth0"
-	// rulePriority is the priority of the pod network's routing rules, which take precedence over VPN rules.
+	// rulePriority is the priority of the enclave's routing rule. Like the pod network's rules, it takes precedence
+	// over VPN rules.
 	rulePriority = 98
 )
 
@@ -74,7 +75,8 @@ func (e *Enclave) createLink(avoid []netip.Prefix) error {
 
 // connect brings up both ends of the link, with their routes.
 func (e *Enclave) connect() error {
-	// The firewall rules cover only IPv4. With IPv6 enabled, the enclave could reach the host's link-local address.
+	// Disable IPv6 on the link. The firewall rules cover only IPv4, so the enclave could otherwise reach the host's
+	// link-local address.
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/"+e.link()+"/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -137,7 +139,8 @@ func (e *Enclave) address(a netip.Addr) *netlink.Addr {
 // explicitly, udev changes it later.
 func hardwareAddr(a netip.Addr) net.HardwareAddr { return append([]byte{0x02, 0x65}, a.AsSlice()...) }
 
-// routingRule keeps a VPN's routing table from capturing the subnet.
+// routingRule returns a rule that routes the veth's subnet by the main table, so that a VPN's routing table cannot
+// capture it.
 func (e *Enclave) routingRule() *netlink.Rule {
 	rule := netlink.NewRule()
 	rule.Priority, rule.Dst, rule.Table = rulePriority, e.address(e.Subnet.Addr()).IPNet, unix.RT_TABLE_MAIN

@@ -36,13 +36,14 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
-// Inside reports whether this process runs in the enclave.
+// Inside reports whether this process runs in the enclave's network namespace.
 func (e *Enclave) Inside() bool { return sameFile("/proc/self/ns/net", e.pin(netNS)) }
 
 // Do calls f on a thread in the enclave, with / as its working directory. Processes that f starts or execs run in the
 // enclave; goroutines do not. The thread exits when f returns, which triggers the Pdeathsig of its children.
 func (e *Enclave) Do(f func() error) error {
-	if e.Inside() { // the mount namespace's bind mount is not visible from inside
+	// Do not enter again: the file at which the mount namespace is bind-mounted is not visible from inside.
+	if e.Inside() {
 		return osthread.Do(f)
 	}
 	return e.enter(f, netNS, utsNS, mountNS)
@@ -75,7 +76,8 @@ func join(path string) error {
 	return nil
 }
 
-// createNamespaces creates the missing namespaces. Each is mounted only when it is complete.
+// createNamespaces creates the missing namespaces. Each is bind-mounted to keep it alive, but only after it is fully
+// set up.
 func (e *Enclave) createNamespaces(hostname string) error {
 	if err := mountPrivateDir(e.pins()); err != nil {
 		return err
@@ -119,8 +121,9 @@ func mountPrivateDir(dir string) error {
 
 // createNamespace calls create on a new thread, and mounts that thread's namespace of the given kind at path.
 //
-// The kernel only mounts a mount namespace whose ID is higher than the caller's, and Linux 6.18 allocates those IDs
-// from a range per CPU. If the mount fails with EINVAL, createNamespace therefore retries on each CPU.
+// The kernel bind-mounts a mount namespace only if its ID is higher than that of the caller's mount namespace. Linux
+// 6.18 allocates those IDs from per-CPU ranges, so a newer namespace can get a lower ID. The mount then fails with
+// EINVAL, and createNamespace retries on each CPU.
 func createNamespace(path, kind string, create func() error) error {
 	if err := os.WriteFile(path, nil, 0o400); err != nil {
 		return err

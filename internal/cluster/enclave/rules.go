@@ -14,7 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
-// installRules installs the host's rules. hostNetwork is a descriptor of the host's network namespace, or 0 on the host.
+// installRules installs the enclave's nftables rules on the host. hostNetwork is a file descriptor of the host's
+// network namespace, or 0 if the caller runs in that namespace.
 func (e *Enclave) installRules(hostNetwork int, log *slog.Logger) (*packetfilter.Filter, error) {
 	filter, err := packetfilter.New(packetfilter.Config{ClusterID: e.layout.ID, NetNS: hostNetwork, Log: log})
 	if err != nil {
@@ -23,11 +24,11 @@ func (e *Enclave) installRules(hostNetwork int, log *slog.Logger) (*packetfilter
 	return filter, filter.Apply(e.rules())
 }
 
-// rules returns the host's table:
+// rules returns the host's nftables table for the enclave. Its chains enforce the following:
 //
-//	raw          only the enclave uses its address, and it uses no other; it never reaches loopback addresses
-//	forward      only replies and the enclave's group get in
-//	postrouting  its packets take the host's address, except to its group
+//	raw          no source address spoofing by or of the enclave, and no access to the host's loopback addresses
+//	forward      only replies and packets from enclaves of the same group are forwarded to the enclave
+//	postrouting  outbound packets are masqueraded, unless they go to an enclave of the same group
 //
 // The chains also mark the packets that other firewalls must accept.
 func (e *Enclave) rules() *nft.Change {

@@ -22,8 +22,9 @@ const (
 	queryTimeout = 5 * time.Second
 )
 
-// Serve keeps the host's rules installed and its firewalls open, until ctx is cancelled. It also makes resolvers on the
-// host's loopback, such as systemd-resolved, available at the same addresses inside, so that the host's resolv.conf works.
+// Serve keeps the enclave's nftables rules installed on the host, and the host's firewalls open to its traffic, until
+// ctx is cancelled. It also makes resolvers on the host's loopback, such as systemd-resolved, available at the same
+// addresses inside the enclave, so that the host's resolv.conf works.
 func (e *Enclave) Serve(ctx context.Context, log *slog.Logger) error {
 	host, err := os.Open(e.pin(hostNS))
 	if err != nil {

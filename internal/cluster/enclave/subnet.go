@@ -17,8 +17,9 @@ import (
 // subnetBits is the prefix length of a link with two addresses.
 const subnetBits = 30
 
-// blocks are the ranges to choose from, in order of preference. The first is reserved for benchmarks (RFC 2544), so it
-// hides no real network. The others are private ranges that neither Docker nor new clusters prefer.
+// blocks are the ranges from which the veth's subnet is chosen, in order of preference. The first is reserved for
+// benchmarks (RFC 2544), so it hides no real network. The others are private ranges that neither Docker nor new
+// clusters prefer.
 var blocks = []netip.Prefix{
 	netip.MustParsePrefix("198.19.0.0/17"),
 	netip.MustParsePrefix("10.254.0.0/16"),

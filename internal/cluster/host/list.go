@@ -14,18 +14,18 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// Open loads or creates the cluster in a data directory, and adds it to the host's list.
+// Open loads or creates the cluster in a data directory, and adds it to the host's list of clusters.
 func Open(c config.Config) (config.Cluster, error) { return openCluster(clustersDir, c) }
 
-// Forget removes a cluster from the host's list.
+// Forget removes a cluster from the host's list of clusters.
 func Forget(l layout.Layout) error { return forgetCluster(clustersDir, l) }
 
 // clustersDir has a symbolic link to the data directory of every cluster on the host, named by the
 // cluster's ID. The list keeps a new cluster from choosing the address ranges of a stopped cluster.
 const clustersDir = "/var/lib/proa-clusters"
 
-// openCluster loads or creates the cluster of a data directory and adds it to the host's list. It locks the list, so
-// that two new clusters don't choose the same addresses.
+// openCluster loads or creates the cluster of a data directory and adds it to the host's list of clusters. It locks the
+// list, so that two new clusters don't choose the same addresses.
 func openCluster(list string, c config.Config) (config.Cluster, error) {
 	if c.APIOnly || c.IsLocalNode() { // these roles claim no address ranges on the host
 		return config.LoadCluster(c, nil)
@@ -79,7 +79,7 @@ func forgetCluster(list string, l layout.Layout) error {
 	return nil
 }
 
-// Listed returns the data directories in the host's list. Only root can read it.
+// Listed returns the data directories in the host's list of clusters. Only root can read the list.
 func Listed() (dirs []string) {
 	links, _ := filepath.Glob(filepath.Join(clustersDir, "*")) // the pattern is valid
 	for _, link := range links {

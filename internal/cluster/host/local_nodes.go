@@ -9,10 +9,10 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// nodesDir is the subdirectory that holds the data directories of a cluster's local nodes.
+// nodesDir is the subdirectory that holds the data directories of local nodes: additional nodes on a server's host.
 const nodesDir = "nodes"
 
-// LocalNode returns the layout of a cluster's local node, which need not exist.
+// LocalNode returns the layout of the named additional node on the server's host. The node need not exist.
 func LocalNode(l layout.Layout, name string) (layout.Layout, error) {
 	foreign, err := l.ForeignFiles()
 	if err != nil {
@@ -24,7 +24,8 @@ func LocalNode(l layout.Layout, name string) (layout.Layout, error) {
 	return layout.For(filepath.Join(l.Data, nodesDir, name))
 }
 
-// LocalNodes returns the layouts of a cluster's local nodes, including running ones whose data directory was deleted.
+// LocalNodes returns the layouts of a cluster's additional nodes on this host, including running ones whose data
+// directory was deleted.
 func LocalNodes(l layout.Layout) (nodes []layout.Layout) {
 	parent := filepath.Join(l.Data, nodesDir)
 	var names []string

@@ -22,9 +22,9 @@ const lockTimeout = 30 * time.Second
 // Lock takes the cluster's lock, so that only one process works on its data. The kernel releases
 // the lock when the process exits.
 //
-// The lock is on a directory in the data directory, so it does not depend on /run and needs no free disk space; package
-// rootless locks the data directory itself. The file in the run directory is locked too, because older releases lock
-// only that file. A directory that does not exist is skipped.
+// Lock locks the "node" subdirectory of the data directory, which needs neither /run nor free disk space. It cannot use
+// the data directory itself, which package rootless locks. It also locks a file in the run directory, because older
+// releases lock only that file. Either lock is skipped if its directory does not exist.
 func Lock(ctx context.Context, l layout.Layout) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -64,8 +64,8 @@ func explainLock(l layout.Layout, err error) error {
 	return fmt.Errorf("another proa has the data directory %s open: stop it and try again", l.Data)
 }
 
-// Owner returns the PID of another process that holds the cluster's lock, or 0 if none is visible. It also finds
-// an older release whose lock file was deleted.
+// Owner returns the PID of another process that holds the cluster's lock, or 0 if none is visible. It also finds a
+// process of an older release whose lock file was deleted.
 func Owner(l layout.Layout) int {
 	data, err := os.Stat(l.Data)
 	if err != nil {

@@ -34,9 +34,10 @@ func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
 // file in every data directory preserves the choice across reboots.
 const primaryCluster = "primary-cluster"
 
-// claimPrimary makes this cluster the host's primary. If another one already is, it returns that cluster's data
-// directory. A cluster stays primary until it is removed. The parameter "usual" is the default data directory, whose
-// claim counts even while that cluster is down. After an error, two clusters may both act as primary.
+// claimPrimary makes this the host's primary cluster, which owns the standard kubelet port and directories. If another
+// cluster is already primary, it returns that cluster's data directory. A cluster stays primary until it is removed.
+// The parameter "usual" is the default data directory, whose claim counts even while that cluster is down. After an
+// error, two clusters may both act as primary.
 func claimPrimary(l layout.Layout, usual string) (other string, err error) {
 	unlock, err := filelock.Dir(filepath.Dir(l.Run))
 	if err != nil {

@@ -50,8 +50,8 @@ func (c Cluster) Flag() string {
 	return "--name " + c.Name
 }
 
-// List returns the clusters that the caller can see: the default one first, then those with names, then the others.
-// kubeconfigs are the caller's files.
+// List returns the clusters that the caller can see: the default one first, then those with names, then the others. The
+// kubeconfigs argument lists the paths of the caller's kubeconfig files.
 func List(kubeconfigs []string) []Cluster {
 	contexts := kubeconfig.Entries(kubeconfigs)
 	return describe(candidates(contexts), contexts)
@@ -59,14 +59,17 @@ func List(kubeconfigs []string) []Cluster {
 
 // candidates returns the directories that may hold a cluster.
 func candidates(contexts []kubeconfig.Entry) []string {
-	running, _ := layout.DataDirs(layout.RunDir) // a stopping cluster that is missed here is found through the sources below
+	// Ignore the error, which a stopping cluster can cause. The sources below still find that cluster.
+	running, _ := layout.DataDirs(layout.RunDir)
 	dirs := slices.Concat([]string{layout.DefaultData, datadir.Default()}, host.Listed(), running, remembered(), inMemory())
 	for _, parent := range datadir.Parents() {
 		for _, name := range datadir.Names() {
 			dirs = append(dirs, filepath.Join(parent, name))
 		}
 	}
-	if os.Geteuid() != 0 { // unprivileged users cannot read root's cluster lists, and root must not trust a user's kubeconfig
+	// Unprivileged users cannot read root's cluster lists, so also use the directories named in their kubeconfig. Root
+	// skips this, because it must not trust a user's kubeconfig.
+	if os.Geteuid() != 0 {
 		for _, c := range contexts {
 			if filepath.IsAbs(c.DataDir) {
 				dirs = append(dirs, c.DataDir)
@@ -76,7 +79,8 @@ func candidates(contexts []kubeconfig.Entry) []string {
 	return dirs
 }
 
-// describe returns the clusters in dirs. A directory inside another cluster's is a part of that cluster.
+// describe returns the clusters in dirs. It omits unnamed directories inside another cluster's data directory, because
+// they are part of that cluster.
 func describe(dirs []string, contexts []kubeconfig.Entry) []Cluster {
 	found := map[string]layout.Layout{}
 	for _, dir := range dirs {
@@ -119,7 +123,9 @@ func inspect(l layout.Layout, contexts []kubeconfig.Entry) Cluster {
 	c := Cluster{DataDir: l.Data, Running: Running(l), Ephemeral: slices.Contains(inMemory(), l.Data), Rootless: os.Geteuid() != 0 && !datadir.NeedsRoot(l)}
 	if name := datadir.NameOf(l.Data); name != "" {
 		dir, _ := datadir.Named(name)
-		if named, err := layout.For(dir); err == nil && named.Data == l.Data { // a rootless cluster may shadow a system-wide one of the same name
+		// Report the name only if it selects this cluster: a rootless cluster shadows a system-wide one of the same
+		// name.
+		if named, err := layout.For(dir); err == nil && named.Data == l.Data {
 			c.Name = name
 		}
 	}
@@ -147,7 +153,8 @@ func Running(l layout.Layout) bool {
 	return errors.Is(err, fs.ErrPermission) && fspath.Exists(l.Control())
 }
 
-// inMemory returns the data directories of ephemeral clusters. Every user can see their mounts.
+// inMemory returns the data directories of ephemeral clusters. It finds them by their tmpfs mounts, which every user
+// can see.
 func inMemory() (dirs []string) {
 	found, _ := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { // fails only without /proc, which proa needs anyway
 		return m.Source != layout.EphemeralSource || m.FSType != "tmpfs" || m.Root != "/", false

@@ -43,11 +43,12 @@ func ReservePort(clusters []Cluster, orDefault bool) (port int, reservation io.C
 	return 0, nil, errors.Join(errors.New("found no free port for the API server: choose one with --api-port"), err)
 }
 
-// claim binds an abstract unix socket. Like a port, and unlike a lock file, it belongs to the network namespace, is
-// shared by all users, and is released when the process exits.
+// claim takes a named lock by binding an abstract unix socket. Unlike a lock file, the socket has the same scope as a
+// port: it belongs to the network namespace, is shared by all users, and is released when the process exits.
 func claim(name string) (io.Closer, error) { return net.Listen("unix", "@proa-"+name) }
 
-// turnTimeout bounds AwaitTurn, because any user can bind the socket.
+// turnTimeout bounds AwaitTurn, because any user can bind the socket that serves as its lock, and could otherwise block
+// it forever.
 const turnTimeout = time.Minute
 
 // AwaitTurn waits until no other command is starting the cluster, so that concurrent commands use the same API port.
@@ -60,7 +61,7 @@ func AwaitTurn(ctx context.Context, l layout.Layout) (release func()) {
 			return func() { turn.Close() }
 		}
 		if !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
-			return func() {} // the cluster's lock still protects its data
+			return func() {} // proceed anyway; the data directory has its own lock
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

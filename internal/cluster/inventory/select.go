@@ -13,16 +13,18 @@ type Intent int
 
 // The values of an Intent.
 const (
-	// Change is for commands that change a cluster. They always use the default one.
+	// Change is for commands that change a cluster. They always use the default cluster.
 	Change Intent = iota
-	// Read is for commands that only read. Unless the default cluster is running, they follow the current context.
+	// Read is for commands that only read. Unless the default cluster is running, they use the cluster of the current
+	// kubeconfig context.
 	Read
-	// StoreImages is for commands that store images, and selects like Read. These commands succeed even without a
-	// cluster, so they are rejected if the default one is stopped while others are running: the image would end up
-	// where no pod finds it. For the same reason, they always follow the context of an ephemeral cluster.
+	// StoreImages is for commands that store images. They select a cluster as Read does, with two exceptions that keep
+	// an image from silently going to a store that no pod uses. They always follow a current context that points to an
+	// ephemeral cluster. And they fail instead of falling back to a stopped default cluster while other clusters are
+	// running.
 	StoreImages
-	// Destroy is like Change, for commands that discard data. They are rejected if the default cluster exists while Read
-	// selects another: they would destroy a cluster other than the one that `proa status` shows.
+	// Destroy is for commands that discard data. Like Change, it selects the default cluster. The command is rejected
+	// if that cluster exists but `proa status` would show a different one, because the user may mean the other cluster.
 	Destroy
 )
 

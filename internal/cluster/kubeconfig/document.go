@@ -225,7 +225,7 @@ func (d *document) mapping(pairs ...any) *yaml.Node {
 	return m
 }
 
-// text makes a scalar; in a JSON file, which is YAML in flow style, it is quoted.
+// text returns a string node. The string is quoted if the file is JSON, which parses as flow-style YAML.
 func (d *document) text(s string) *yaml.Node {
 	n := new(yaml.Node)
 	n.SetString(s)

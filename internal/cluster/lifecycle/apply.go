@@ -118,7 +118,8 @@ func (s *managedServer) replace(ctx context.Context, progress io.Writer, c confi
 	return status, fmt.Errorf("%w\nThe cluster is running with its previous settings", err)
 }
 
-// startOrRevert starts the server. If that fails, it reverts the flags that the server has already recorded.
+// startOrRevert starts the server. If that fails, it reverts the flags that the server has already written to
+// cluster.json.
 func startOrRevert(ctx context.Context, progress io.Writer, c config.Config, args, env []string) (control.Status, error) {
 	before := config.PeekCluster(c.Layout)
 	status, err := startUntilStable(ctx, progress, c, args, env)

@@ -69,7 +69,7 @@ func makeEmpty(dir string) error {
 // deleteEphemeral removes the data directory and, for an API-only cluster, the run directory. It is idempotent.
 func deleteEphemeral(c config.Config) error {
 	err := cleanup.RemoveEmpty(c.Layout.Data)
-	if c.APIOnly { // an API-only cluster's data directory may not be a tmpfs
+	if c.APIOnly { // the data directory may not be a tmpfs, so its files must be deleted explicitly
 		return errors.Join(tree.Purge(c.Layout.Data), os.RemoveAll(c.Layout.Run))
 	}
 	return err
@@ -129,7 +129,8 @@ func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error)
 		}
 		c.APIPort = c.Listener.Addr().(*net.TCPAddr).Port
 	}
-	if c.Node.ManifestPath == "" { // the host's static pods belong to its persistent cluster
+	// Avoid the default manifest directory, whose static pods belong to the host's persistent cluster.
+	if c.Node.ManifestPath == "" {
 		c.Node.ManifestPath = filepath.Join(c.Layout.Data, "manifests")
 	}
 	err = template.Serve(ctx, c, run)
@@ -158,7 +159,8 @@ func listenAddress(c config.Config) string {
 func AbortEphemeral(ctx context.Context, c config.Config) error {
 	ctx = context.WithoutCancel(ctx)
 	err := stopServer(ctx, c.Layout)
-	if err == nil && template.IsCopy(c.Layout) { // a copy's namespaces may exist even if its server never started
+	// A cluster created with --from may have namespaces to remove even if its server never started.
+	if err == nil && template.IsCopy(c.Layout) {
 		err = cleanup.Run(ctx, c.Layout, true)
 	}
 	return errors.Join(err, deleteEphemeral(c))

@@ -20,7 +20,9 @@ import (
 func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 	report := startup.Reporter(c.Layout)
 	if config.APIPortOf(*c) == 0 {
-		report("started") // notify systemd now, so that booting does not wait for a remote control plane
+		// The control plane is remote. Tell systemd now that the service has started, so that booting does not wait for
+		// it.
+		report("started")
 	}
 	c.Progress = func(stage string) { report("stage: " + stage) }
 	c.Renewed = func(ctx context.Context) error { return userconfig.Renew(ctx, *c) }

@@ -62,7 +62,7 @@ func checkAbandon(running []join.Sighting) error {
 	return fmt.Errorf("the server at %s has no quorum, and may need this one for it. Run `proa up` here and on other stopped servers first, or `proa recover` there", running[0].Addr)
 }
 
-// fellowServers returns the running servers that may count this one as a member.
+// fellowServers returns the running servers that may count this server as an etcd member.
 func fellowServers(ctx context.Context, l layout.Layout) []join.Sighting {
 	own, err := etcd.Incarnation(l.Etcd())
 	if err != nil || !etcd.HasState(l.Etcd()) || etcd.CheckCurrent(l.Etcd()) != nil {

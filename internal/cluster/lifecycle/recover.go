@@ -51,14 +51,15 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 			return nil, fmt.Errorf("%w\nNothing was changed. `proa recover --force` continues with this server's state alone, and discards what only the others have", err)
 		}
 	}
-	if err := ctx.Err(); err != nil { // an interrupted survey may have missed running servers
+	if err := ctx.Err(); err != nil { // if cancelled, the probes above may have missed running servers
 		return nil, err
 	}
 	if args, err = argumentsOf(ctx, status.PID, l); err != nil {
 		return nil, err
 	}
 	fmt.Fprintln(progress, "This server becomes the only one. Changes that only the others had are lost, and they must join again (`proa token create --server`).")
-	before, _ := etcd.Incarnation(l.Etcd()) // the next start reports a read error
+	// Read the generation number of the etcd data. A read error is ignored here, because the next start reports it.
+	before, _ := etcd.Incarnation(l.Etcd())
 	marker := fmt.Append(nil, before)
 	if force {
 		marker = []byte(etcd.ForcedRecovery)

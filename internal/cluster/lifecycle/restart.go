@@ -23,7 +23,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// exitTimeout is how long a server may take to exit before it is killed, which is safe at any time.
+// exitTimeout is how long a server may take to exit before it is killed. Killing a server is always safe.
 const exitTimeout = time.Minute
 
 // Restart replaces the running server or agent with this binary, and waits until its node is Ready. The flags and the
@@ -79,10 +79,11 @@ func NotRunning(l layout.Layout) error {
 type serverProcess struct {
 	pid       int
 	args, env []string // args excludes the binary
-	isCopy    bool     // the cluster is a copy of a template, so its server enters the network namespace itself
+	isCopy    bool     // created with --from; such a server enters its own network namespace
 }
 
-// findServer finds the server of a persistent cluster by its lock, which also works if it does not respond.
+// findServer finds the server of a persistent cluster by looking for the process that holds the cluster's lock. This
+// works even if the server is unresponsive.
 func findServer(l layout.Layout) (serverProcess, error) {
 	pid := host.Owner(l)
 	args := process.Arguments(pid)

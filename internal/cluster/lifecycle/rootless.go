@@ -61,7 +61,8 @@ func ExecRootless(progress io.Writer, c config.Config) error {
 	return unix.Exec(binary, command, os.Environ())
 }
 
-// portFlag passes on the API server's port, which may have been chosen outside the namespaces.
+// portFlag returns the --api-port flag for the command that is re-executed in the rootless namespaces, because the port
+// may have been chosen automatically outside them.
 func portFlag(c config.Config) []string {
 	if c.APIPort == 0 {
 		return nil

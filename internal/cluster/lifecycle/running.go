@@ -31,7 +31,8 @@ func reportDifference(w io.Writer, l layout.Layout, running control.Status, want
 // unusedFlags returns the wanted flags that are missing from the running server's arguments. It returns no flags if
 // those arguments are unknown (nil).
 func unusedFlags(running []string, wanted settings.Values) settings.Values {
-	known := "=" + strings.Join(running, "=") + "=" // a flag's value may be an argument of its own
+	// Join with "=", so that "--flag value" and "--flag=value" look the same.
+	known := "=" + strings.Join(running, "=") + "="
 	return wanted.Only(func(name string) bool {
 		return running != nil && slices.ContainsFunc(wanted[name], func(value string) bool { return !strings.Contains(known, "=--"+name+"="+value+"=") })
 	})

@@ -10,7 +10,9 @@ import (
 
 // Serve runs the server of a persistent cluster in the foreground.
 func Serve(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
-	err := enterCopy(ctx, progress, c) // first, because Foreground unsets variables that the re-executed process needs
+	// enterCopy may re-execute this process, so call it before Foreground unsets the environment variables that the new
+	// process needs.
+	err := enterCopy(ctx, progress, c)
 	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
 		if err != nil {
 			return err

@@ -34,7 +34,8 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 		return nil, process.ErrNotRoot
 	case err != nil:
 		err = fmt.Errorf("%w\nTo start with the defaults, run `proa up --reset%s`", err, datadir.Flag(l.Data))
-	case running != nil && (saved == nil || hasStarted(ctx, l)): // `proa up` was killed before saving the flags, or was an older release
+	case running != nil && (saved == nil || hasStarted(ctx, l)):
+		// Prefer the running server's flags. They are unsaved if `proa up` was killed early or was an older release.
 		saved = saved.With(running.command.Flags)
 	case saved == nil: // older releases stored the flags only in the systemd unit
 		command, _ := settings.ParseCommand(l, service.For(l).Arguments())
@@ -77,7 +78,8 @@ func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command)
 	}
 }
 
-// adoptSettings saves the flags of a server that an older release has started, before its process and unit are gone.
+// adoptSettings creates settings.json for a server started by an older release, which kept its flags only in the
+// process arguments and the systemd unit. It must be called before the server is stopped.
 func adoptSettings(ctx context.Context, l layout.Layout) {
 	if fspath.Exists(settings.Path(l)) || !l.HoldsCluster() {
 		return

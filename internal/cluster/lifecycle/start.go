@@ -28,8 +28,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// startUntilStable runs `proa ARGS` in the background unless the cluster is already running, and waits until
-// its node is Ready. A server that crashes meanwhile is started again, so that it reaches safe mode.
+// startUntilStable runs `proa ARGS` in the background unless the cluster is already running, and waits until its node
+// is Ready. A server that crashes meanwhile is started again, so that repeated crashes trigger safe mode, which pauses
+// the failing component.
 func startUntilStable(ctx context.Context, progress io.Writer, c config.Config, args, env []string) (control.Status, error) {
 	for starts := 1; ; starts++ {
 		status, err := startOnce(ctx, progress, c, args, env)
@@ -114,10 +115,13 @@ func checkHost(w io.Writer, c config.Config) error {
 	}
 	fatal, port := false, config.APIPortOf(c)
 	if c.Parent != 0 || c.Layout.HoldsCluster() && config.PeekCluster(c.Layout).APIPort == 0 {
-		port = c.APIPort // 0: any free port, or unknown because cluster.json is corrupt, which the server reports
+		// Check only an explicitly requested port. An ephemeral cluster takes any free port, and a missing saved port
+		// means that cluster.json is corrupt, which the server reports.
+		port = c.APIPort
 	}
 	checks := doctor.Checks(doctor.Config{DataDir: c.Layout.Data, Exists: c.Layout.HoldsCluster(), APIPort: port})
-	for _, p := range doctor.Run(doctor.Required(checks)) { // `proa doctor` and a failed quickstart report the other checks
+	// Run only the fatal checks. `proa doctor` and a failed `proa quickstart` report the others.
+	for _, p := range doctor.Run(doctor.Required(checks)) {
 		fmt.Fprintln(w, p)
 		fatal = true
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// Stop stops the cluster's unit, server and containers, and removes its kernel state. With purge,
-// it also deletes the data directory.
+// Stop stops the cluster's systemd unit, server and containers, and removes its kernel state. With purge, it also
+// deletes the data directory.
 func Stop(ctx context.Context, l layout.Layout, purge bool) error {
 	if !purge {
 		adoptSettings(ctx, l)

@@ -30,7 +30,8 @@ type agentConfig struct {
 	Proxy         httpproxy.Settings
 }
 
-// agentConfig returns the server's node settings, except for those that identify a node or give it static pods.
+// agentConfig returns the configuration for a local node. The node inherits the server's node settings, except for
+// those that identify a node or give it static pods.
 func (c Config) agentConfig(n control.NodeSpec, l layout.Layout, server string) agentConfig {
 	node := c.Node
 	node.Name, node.Taints, node.MaxPods = n.Name, n.Taints, cmp.Or(n.MaxPods, node.MaxPods)

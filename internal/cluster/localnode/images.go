@@ -16,8 +16,8 @@ import (
 // shareTimeout limits how long a slow or frozen node delays an image import. Such a node gets the images later.
 const shareTimeout = 30 * time.Second
 
-// ShareImages returns when the running local nodes of a server have its imported images. Stopped nodes get the images
-// when they start.
+// ShareImages makes a server's imported images available to the other running nodes on its host, and waits until they
+// have them. Stopped nodes get the images when they start.
 func ShareImages(ctx context.Context, server layout.Layout) error {
 	var nodes errgroup.Group
 	for _, node := range host.LocalNodes(server) {

@@ -55,8 +55,8 @@ func (c Config) runAgent(ctx context.Context, n control.NodeSpec, ready func(pid
 	return e.Do(func() error { return agent.run(ctx, started) })
 }
 
-// run runs the process as a child of the calling thread, which must be locked: the process is killed when the thread
-// exits.
+// run runs the node's process. The caller must be locked to its OS thread, because Pdeathsig kills the process when
+// that thread exits.
 func (a agentConfig) run(ctx context.Context, ready func(pid int)) error {
 	input, err := json.Marshal(a)
 	if err != nil {

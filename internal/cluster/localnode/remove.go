@@ -45,7 +45,8 @@ func (s *Supervisor) remove(ctx context.Context, all specs, r control.NodeRemova
 	if err := s.setStopped(all, r.Name, true); err != nil {
 		return nil, err
 	}
-	volumes, err := s.config.volumesToDelete(ctx, l, r) // the node may have provisioned a volume before it stopped
+	// List the volumes again, because the node may have provisioned one before it stopped.
+	volumes, err := s.config.volumesToDelete(ctx, l, r)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +80,8 @@ func (c Config) volumesToDelete(ctx context.Context, l layout.Layout, r control.
 	return volumes, nil
 }
 
-// deleteNode deletes a Node and its pods, whose containers must be gone. The garbage collector would take a minute to
-// delete the pods, and a new node with the same name would run them in the meantime.
+// deleteNode deletes a Node and its pods, whose containers must be gone. It deletes the pods explicitly because the
+// garbage collector would take a minute, and a new node with the same name would run them in the meantime.
 func (c Config) deleteNode(ctx context.Context, name string) error {
 	api := c.API.CoreV1()
 	if err := ignoreGone(api.Nodes().Delete(ctx, name, metav1.DeleteOptions{})); err != nil {

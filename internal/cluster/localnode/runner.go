@@ -50,7 +50,7 @@ func (r *runner) loop(ctx context.Context, run runFunc, log *slog.Logger) {
 		}
 		log.Warn("Restarting a local node", "err", err)
 		failed := a.pid == 0
-		if failed { // result reports this error until the next attempt
+		if failed { // keep the failed attempt current during the backoff, so that r.result returns its error
 			a.err = err
 			close(a.done)
 		} else {

@@ -33,7 +33,7 @@ type specs []spec
 // specsPath returns the file with the nodes' desired state. Its name ends in .yaml, so that backups include the file.
 func specsPath(l layout.Layout) string { return filepath.Join(l.Data, "local-nodes.yaml") }
 
-// Exist reports whether a cluster has local nodes.
+// Exist reports whether a cluster has local nodes: additional nodes on its server's host.
 func Exist(l layout.Layout) bool { return fspath.Exists(specsPath(l)) }
 
 func loadSpecs(l layout.Layout) (all specs, err error) {

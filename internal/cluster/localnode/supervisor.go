@@ -52,7 +52,7 @@ func Supervise(ctx context.Context, c Config) *Supervisor {
 	s := &Supervisor{config: c, lifetime: ctx, runners: map[string]*runner{}}
 	all, err := loadSpecs(c.Layout)
 	for _, n := range all {
-		if n.Stopped { // the previous server may have been killed while it stopped the node
+		if n.Stopped { // stop it again, in case the previous server was killed partway through stopping it
 			err = errors.Join(err, s.halt(n.Name))
 		} else {
 			s.run(n.NodeSpec)
@@ -88,7 +88,7 @@ func (s *Supervisor) locked(f func(specs) error) error {
 	return f(all)
 }
 
-// run starts a node unless it is running. A node that has failed skips its backoff.
+// run starts a node unless it is running. A failed node is restarted immediately, without waiting for its backoff.
 func (s *Supervisor) run(n control.NodeSpec) {
 	if r := s.runners[n.Name]; r != nil {
 		if _, err := r.result(); err == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/binaries"
 )
 
-// Image opens the image, an OCI archive next to the keeper.
+// Image opens the image, an OCI archive next to the proa-keeper binary.
 func Image() (io.ReadCloser, error) {
 	dir, err := binaries.Location()
 	if err != nil {

@@ -133,7 +133,8 @@ func mountCgroups() error {
 	if err != nil {
 		return err
 	}
-	// cgroup v2 needs the tmpfs too, because the kernel does not mount a file system on top of itself.
+	// Cover the host's cgroup mounts with a tmpfs. Even cgroup v2 needs this, because the kernel refuses to mount a
+	// file system directly on top of itself.
 	if err := mount("tmpfs", cgroupRoot, "tmpfs", "mode=755"); err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ func mountCgroups() error {
 		if err != nil {
 			return err
 		}
-		for name := range strings.SplitSeq(h.name, ",") { // cpu → cpu,cpuacct
+		for name := range strings.SplitSeq(h.name, ",") { // one symlink per controller, such as cpu → cpu,cpuacct
 			if err := os.Symlink(h.name, filepath.Join(cgroupRoot, name)); err != nil && !errors.Is(err, fs.ErrExist) {
 				return err
 			}

@@ -39,11 +39,12 @@ func Hold(c Config) error {
 	if _, err := report.WriteString(ready); err != nil {
 		return err
 	}
-	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} { // otherwise the parent would wait forever for EOF
+	// Close the standard streams. Stderr is the pipe that the parent reads, and the parent waits for EOF.
+	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
 		stream.Close()
 	}
-	// The kernel closes the report pipe on exec. Closing it earlier would be racy: during the exec, this multithreaded
-	// process may appear to have exited.
+	// Let exec close the report pipe. If it were closed earlier, the parent could inspect this multithreaded process in
+	// the middle of the exec, when it may appear to have exited.
 	err = unix.Exec(binary, []string{"sleep", "infinity"}, nil)
 	fmt.Fprint(report, err)
 	return err

@@ -25,7 +25,8 @@ import (
 const (
 	brokerSocket  = "host-sockets.sock" // in the run directory
 	brokerTimeout = 10 * time.Second
-	// The broker inherits its listener, and a pidfd of the process that holds the namespaces.
+	// The file descriptors that the socket broker inherits: its listener, and a pidfd of the process that keeps the
+	// namespaces alive.
 	brokerListenerFD, brokerHolderFD = 3, 4
 )
 
@@ -121,8 +122,9 @@ func serveSockets(listener net.Listener) error {
 	}
 }
 
-// sendSocket creates only TCP, UDP and sock_diag sockets; sock_diag sockets report the owners of connections with the
-// host's user IDs. Write errors are ignored, because the client detects a missing response.
+// sendSocket reads one request from conn and responds with a new socket. Only TCP, UDP and sock_diag sockets are
+// allowed; the last kind lets the client look up which host user owns a connection. Write errors are ignored, because
+// the client detects a missing response.
 func sendSocket(conn *net.UnixConn) {
 	_ = conn.SetDeadline(time.Now().Add(brokerTimeout))
 	request := make([]byte, 2)

@@ -78,7 +78,8 @@ func makePrivate(path string, own []string, keep string) error {
 	if err := unix.Mount(path, behind, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", behind, err)
 	}
-	// If the bind mount shared a peer group with the original, mounts over the original would propagate to it.
+	// Make the bind mount private. Otherwise the tmpfs that is mounted over path below would propagate to the bind
+	// mount and hide the original entries.
 	if err := unix.Mount("", behind, "", unix.MS_PRIVATE|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("make %s a private mount: %w", behind, err)
 	}
@@ -126,7 +127,8 @@ func bind(source, target string) error {
 	return nil
 }
 
-// openDir keeps a directory reachable for bindDescriptor when something is mounted over it.
+// openDir returns an O_PATH descriptor, through which bindDescriptor can reach the directory even after another mount
+// hides it.
 func openDir(path string) (int, error) {
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

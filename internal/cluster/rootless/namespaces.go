@@ -19,16 +19,18 @@ import (
 // Config describes a cluster's namespaces. It is passed to child processes as JSON.
 type Config struct {
 	Data string `json:"data"` // data directory, an absolute path
-	// Run is the host directory that is mounted at /run/proa inside. Its contents do not outlive the namespaces.
+	// Run is the host directory that is mounted at /run/proa inside the namespaces. Its contents do not outlive the
+	// namespaces.
 	Run string `json:"run"`
 	// APIPort is forwarded from the host, like the NodePorts. Zero means no network, which suffices for commands that
 	// only use files.
 	APIPort  int      `json:"apiPort"`
 	User     int      `json:"user"` // the user's ID on the host
 	Lifetime Lifetime `json:"lifetime"`
-	// Holder is the command that calls Hold with this configuration.
+	// Holder is the command line of the process that keeps the namespaces alive. It must call Hold with this
+	// configuration.
 	Holder []string `json:"-"`
-	// Broker is the command that calls ServeHostSockets.
+	// Broker is the command line of the process that creates sockets on the host. It must call ServeHostSockets.
 	Broker []string `json:"-"`
 }
 
@@ -110,8 +112,8 @@ func (c Config) create(ctx context.Context) (r record, err error) {
 	if err := mapIDs(first.Process.Pid); err != nil {
 		return r, err
 	}
-	// Root of the user namespace creates the other namespaces, because the kernel assigns a network namespace's files
-	// to whoever is root when it is created.
+	// Create the other namespaces only now that the IDs are mapped. The kernel assigns a new network namespace's files
+	// to the root of its user namespace, so that root user must already exist.
 	pid, err := c.startHolder(first.Process.Pid)
 	if err != nil {
 		return r, err
@@ -125,7 +127,7 @@ func (c Config) create(ctx context.Context) (r record, err error) {
 // reportFD is the descriptor on which Hold reports an error.
 const reportFD = 3
 
-// startHolder starts the process that keeps the namespaces, and returns when they are ready.
+// startHolder starts the process that keeps the namespaces alive, and returns when they are ready.
 func (c Config) startHolder(userNamespace int) (int, error) {
 	report, w, err := os.Pipe()
 	if err != nil {
@@ -134,7 +136,8 @@ func (c Config) startHolder(userNamespace int) (int, error) {
 	defer report.Close()
 	cmd := exec.Command("nsenter", append([]string{"--target", strconv.Itoa(userNamespace), "--user", "--"}, c.Holder...)...)
 	cmd.Dir = "/"
-	cmd.Stderr, cmd.ExtraFiles = w, []*os.File{w} // fd 3 is for Hold, stderr for the commands before it
+	// Hold reports on fd 3. Earlier steps, such as nsenter, report their errors on stderr.
+	cmd.Stderr, cmd.ExtraFiles = w, []*os.File{w}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = cmd.Start()
 	w.Close()

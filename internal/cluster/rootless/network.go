@@ -34,8 +34,8 @@ func mountNetworkNamespace() error {
 	return nil
 }
 
-// startNetwork connects the holder process's network namespace to the host's network, and forwards the API server port
-// and the NodePorts into it.
+// startNetwork connects the network namespace of the process with PID holder to the host's network, and forwards the
+// API server port and the NodePorts into it.
 func startNetwork(ctx context.Context, holder, apiPort int) (process, error) {
 	// Use /tmp, because Debian's AppArmor profile for pasta allows it.
 	dir, err := os.MkdirTemp("/tmp", "proa-")
@@ -82,8 +82,8 @@ func pastaArguments(apiPort int, pidFile string) []string {
 	}
 }
 
-// offline holds the flags that make pasta configure a static link when the host has no gateway, and so no link to copy.
-// Pods can still reach whatever the host can.
+// offline holds pasta's flags for a host without a gateway. pasta then has no interface whose configuration it could
+// copy, so the flags specify a static one. Pods can still reach whatever the host can.
 var offline = []string{
 	"--interface", "lo", "--ns-ifname", "eth0",
 	"--address", "10.0.2.100", "--netmask", "255.255.255.0", "--gateway", "10.0.2.2", "--mac-addr", "52:55:0a:00:02:02",

@@ -16,16 +16,16 @@ import (
 
 const resolverPath = "/etc/resolv.conf"
 
-// resolver keeps the host's DNS configuration visible when /run is replaced. It holds the file's directory, because
-// network managers replace the file itself whenever the host changes networks.
+// resolver keeps the host's resolv.conf visible after a tmpfs is mounted over /run. It keeps the file's directory open
+// rather than the file, because network managers replace the file whenever the host changes networks.
 type resolver struct {
 	target string // resolverPath on the host, with symbolic links resolved
 	file   string // the file to use; differs from target if target is systemd-resolved's stub, which the namespace cannot reach
-	dir    int    // descriptor of the directory of file; -1 if it is not held
-	copied []byte // the text of a file directly in /run, whose directory cannot be held
+	dir    int    // open descriptor of the directory that contains the file, or -1
+	copied []byte // the file's content if it is directly in /run, which cannot be bind-mounted back
 }
 
-// openResolver must be called before /run is replaced.
+// openResolver locates the host's resolv.conf. It must be called before a tmpfs is mounted over /run.
 func openResolver() (r resolver, err error) {
 	r.dir = -1
 	// SecureJoin also resolves a link whose target does not exist yet.

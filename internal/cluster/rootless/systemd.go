@@ -25,8 +25,8 @@ func ManagedBySystemd() bool {
 }
 
 // InScope wraps command to run in a systemd user scope with delegated cgroups. Without systemd, it returns command
-// unchanged. When the user manager exits, it stops the unit named service first, so that the server can stop its
-// containers gracefully.
+// unchanged. When the user manager exits, it stops the given service unit before the scope, so that the server can stop
+// its containers gracefully.
 func InScope(command []string, service string) []string {
 	if !ManagedBySystemd() {
 		return command

@@ -34,7 +34,7 @@ type Suspect struct {
 	Object    string `json:"object,omitempty"` // usually namespace/name
 }
 
-// Crash is an exit that the evidence attributes to the server itself.
+// Crash is a server exit caused by a panic or by the server's own memory use.
 type Crash struct {
 	Suspect
 	Reason Reason    `json:"reason"`
@@ -45,14 +45,15 @@ type Crash struct {
 type State struct {
 	Boot    string    `json:"boot"` // the kernel's boot ID
 	Started time.Time `json:"started"`
-	Crashes []Crash   `json:"crashes,omitempty"` // the current series, oldest first
+	Crashes []Crash   `json:"crashes,omitempty"` // the recent crashes that count toward safe mode, oldest first
 	Paused  string    `json:"paused,omitempty"`  // empty outside safe mode
 }
 
 const (
-	// earlyDeath is the uptime below which a crash counts toward the current series of crashes.
+	// earlyDeath is the uptime below which a crash is treated as part of a crash loop.
 	earlyDeath = 5 * time.Minute
-	// crashMemory is how long a crash counts toward a series. It is long enough to cover manual restarts.
+	// crashMemory is how long a crash counts toward entering safe mode. It is long enough to detect a crash loop even
+	// if the user restarts the server manually.
 	crashMemory = time.Hour
 	// The number of crashes in a series after which safe mode pauses the suspected component, or all components if
 	// there is no suspect.
@@ -61,7 +62,8 @@ const (
 	maxCrashes = 10
 )
 
-// MaxStarts is the number of starts after which a server that always crashes has paused everything.
+// MaxStarts is the number of starts after which a server that always crashes has all its components paused by safe
+// mode.
 const MaxStarts = crashesWithout + 2
 
 // after returns the next state, given that the current run has crashed.
@@ -97,8 +99,8 @@ func (s State) blames(component string) (crashes int) {
 	return crashes
 }
 
-// Cause returns the latest crash that has a suspect, or else the latest one. Crashes must not be empty, which always
-// holds in safe mode.
+// Cause returns the latest crash that is attributed to a component, or else the latest one. Crashes must not be empty,
+// which always holds in safe mode.
 func (s State) Cause() Crash {
 	for _, c := range slices.Backward(s.Crashes) {
 		if c.Component != "" {
@@ -117,7 +119,9 @@ func (s State) Pauses(component string) bool {
 		return true
 	case Controllers:
 		return isController(component)
-	case "node-lifecycle-controller": // a recovered node would keep its taints, so eviction must pause too
+	case "node-lifecycle-controller":
+		// Without this controller, a recovered node keeps its taints. Pause eviction too, so that the node keeps its
+		// pods.
 		return component == "taint-eviction-controller"
 	}
 	return false

@@ -23,21 +23,23 @@ const (
 // maxTraceback limits how much crash output is read. Only the first goroutine's stack is needed.
 const maxTraceback = 256 << 10
 
-// memoryRecord is on disk while the server's memory usage is high. It is written in advance, since SIGKILL cannot be
-// handled.
+// memoryRecord lets the next start detect that the server ran out of memory. It is written to disk whenever memory
+// usage is high, because nothing can be written after the OOM killer's SIGKILL.
 type memoryRecord struct {
 	Suspect
 	Exceeded bool   `json:"exceeded,omitempty"` // the watchdog has stopped the server
 	OOMKills uint64 `json:"oomKills"`           // the host's OOM kill count when the record was written
 }
 
-// Crashed reports whether the last server of a run directory has left evidence of a crash that no start has read yet.
+// Crashed reports whether the last server that used the run directory dir has crashed. The next server start resets the
+// result.
 func Crashed(dir string) bool {
 	_, crashed := lastCrash(dir, oomKills(), func(string) string { return "" })
 	return crashed
 }
 
-// lastCrash reads the evidence of the previous run. kills is the host's current count of OOM kills.
+// lastCrash reports whether the previous run crashed, based on its crash output and memory record. The kills argument
+// is the host's current OOM kill count.
 func lastCrash(dir string, kills uint64, nameOf names) (Crash, bool) {
 	var record memoryRecord
 	data, recorded := readEvidence(dir, memoryFile)
@@ -69,8 +71,8 @@ func readEvidence(dir, name string) ([]byte, time.Time) {
 	return data, info.ModTime()
 }
 
-// recordCrashOutput makes the runtime copy the output of a panic or fatal error to an empty file, with the labels that
-// package contain gives to goroutines.
+// recordCrashOutput makes the runtime copy the output of a panic or fatal error to an empty file. The output includes
+// goroutine labels, which name the component and object that were being handled.
 func recordCrashOutput(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, crashFile), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// maxSuspects is the number of suspects above which observe discards the suspects with a small share of the growth.
+// maxSuspects limits the number of tracked component and object pairs. Above it, observe discards the pairs that
+// account for little of the memory growth.
 const maxSuspects = 1000
 
 // growth attributes the growth of the process's memory to the calls that were running meanwhile.
@@ -34,7 +35,7 @@ func (g *growth) observe(resident uint64, calls []contain.Call, nameOf names) {
 	if len(g.shares) > maxSuspects {
 		maps.DeleteFunc(g.shares, func(_ Suspect, s share) bool { return s.bytes < g.total/16 })
 	}
-	credited := map[Suspect]bool{} // calls may be nested
+	credited := map[Suspect]bool{} // count each suspect once, even if it has nested calls
 	for _, call := range calls {
 		suspect := Suspect{Component: nameOf(call.Component), Object: call.Object}
 		if suspect.Component == "" || credited[suspect] {
@@ -50,8 +51,8 @@ func (g *growth) observe(resident uint64, calls []contain.Call, nameOf names) {
 	}
 }
 
-// suspect returns the newest call that was running during most of the growth. Older calls, such as an image pull, are
-// less likely causes, because they were already running without harm.
+// suspect returns the component and object of the newest call that was running during most of the memory growth. Older
+// calls, such as an image pull, are less likely causes, because they were already running without harm.
 func (g *growth) suspect() (found Suspect) {
 	var newest time.Time
 	for suspect, s := range g.shares {

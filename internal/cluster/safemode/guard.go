@@ -13,7 +13,8 @@ import (
 type Config struct {
 	Dir         string // the run directory
 	MemoryLimit uint64 // resident bytes beyond which the process exits
-	// Controller maps a component name, as the "contain" package reports it, to the name of its controller, or to "".
+	// Controller maps the name of a control loop, as it appears in crash reports, to the name of its controller, or to
+	// "".
 	Controller func(loop string) string
 	Log        *slog.Logger
 }
@@ -30,8 +31,8 @@ type Guard struct {
 	state State
 }
 
-// Open evaluates the previous run and starts to watch this one. The caller must hold the cluster's lock. Errors are only
-// logged, since the server works without safe mode.
+// Open checks whether the previous run crashed, and starts recording crash evidence for this run. The caller must hold
+// the cluster's lock. Errors are only logged, since the server works without safe mode.
 func Open(c Config) *Guard {
 	g := &Guard{config: c, nameOf: namesWith(c.Controller), resumed: make(chan struct{})}
 	g.state = g.load()

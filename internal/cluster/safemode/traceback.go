@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// names maps a component name, as the "contain" package reports it, to the component that safe mode can pause, or to
-// "".
+// names maps the component name in a goroutine label (contain.ComponentLabel) to the component that safe mode can
+// pause, or to "".
 type names func(contained string) string
 
 // namesWith extends the given mapping for controllers to cover all other components.
@@ -33,7 +33,8 @@ func namesWith(controller func(loop string) string) names {
 	}
 }
 
-// packages maps package paths under internal/ to components, for goroutines that crash outside a contained call.
+// packages maps package paths under internal/ to components, to attribute a crash by its stack frames if the goroutine
+// has no component label.
 var packages = []struct{ path, component string }{
 	{"controlplane/scheduler", Scheduler},
 	{"controlplane/controllers", Controllers},
@@ -44,8 +45,8 @@ var packages = []struct{ path, component string }{
 	{"node", NodeAgent},
 }
 
-// readTraceback returns the suspect in Go's crash output. crashed is false if there is no output, or if another process
-// has triggered the stack dump with a signal.
+// readTraceback extracts the failing component and object from Go's crash output. crashed is false if there is no
+// output, or if another process has triggered the stack dump with a signal.
 func readTraceback(output string, nameOf names) (suspect Suspect, crashed bool) {
 	if output == "" || strings.HasPrefix(output, "SIGQUIT") || strings.HasPrefix(output, "SIGABRT") {
 		return Suspect{}, false

@@ -24,7 +24,7 @@ func listClusters(runDir, unitDir string) ([]layout.Layout, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read unit: %w", err)
 		}
-		if args := argumentsOf(string(unit)); len(args) > 2 { // COMMAND --data-dir DIR
+		if args := argumentsOf(string(unit)); len(args) > 2 { // args starts with COMMAND --data-dir DIR
 			dirs = append(dirs, args[2])
 		}
 	}

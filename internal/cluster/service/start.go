@@ -98,7 +98,7 @@ func (s Unit) follow(ctx context.Context, progress io.Writer, verb string) error
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	select { // the server may have reported an error just before it exited
+	select { // wait briefly, because the server may have reported an error just before it exited
 	case conn := <-connected:
 		return followSocket(ctx, progress, conn)
 	case <-time.After(time.Second):

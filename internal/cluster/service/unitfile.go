@@ -26,11 +26,11 @@ func (s Unit) unitFile(binary string, args []string) (string, error) {
 		of = userUnit(binary)
 	}
 	data, conditions := escapeSpecifiers(s.layout.Data), of.conditions
-	// An empty directory is a mount point whose disk is not mounted. A new cluster must not replace the one on that
-	// disk.
+	// Make systemd skip the start if the data directory is empty. It is then a mount point whose disk is not mounted,
+	// and the server would create a new cluster in place of the one on that disk.
 	if s.layout.Data == layout.DefaultData {
 		conditions += "ConditionPathExists=|!" + data + "\nConditionDirectoryNotEmpty=|" + data + "\n"
-	} else { // a directory below /tmp is gone after a reboot, and its cluster with it
+	} else { // a custom directory must also exist; one below /tmp disappears at reboot
 		conditions += "ConditionDirectoryNotEmpty=" + data + "\n"
 	}
 	return fmt.Sprintf(`%s: proa up puts it into %s, proa down removes it there.
@@ -67,7 +67,7 @@ type unitKind struct {
 }
 
 // memoryLimits protect the host from a server whose memory grows faster than its watchdog can react. They apply neither
-// to the keeper nor to containers, which leave the unit's cgroup and set their own OOM scores.
+// to proa-keeper nor to containers, which leave the unit's cgroup and set their own OOM scores.
 const memoryLimits = "MemoryMax=90%\nOOMScoreAdjust=" + memory.OOMScoreAdjust + "\n"
 
 func systemUnit(data string) unitKind {
@@ -97,7 +97,7 @@ func escapeSpecifiers(value string) string { return strings.ReplaceAll(value, "%
 // install writes the unit file unless an identical one exists.
 func (s Unit) install(binary string, args []string) error {
 	if s.WrittenByUser() {
-		if len(args) > 3 { // COMMAND --data-dir DIR
+		if len(args) > 3 { // there are flags after COMMAND --data-dir DIR
 			return fmt.Errorf("%s was not written by proa: put the flags into its ExecStart", s.path())
 		}
 		return nil

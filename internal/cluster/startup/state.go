@@ -4,7 +4,7 @@ import (
 	"sync"
 )
 
-// State is the State of a starting server. It is safe for concurrent use.
+// State tracks a server's startup progress. It is safe for concurrent use.
 type State struct {
 	mu    sync.Mutex
 	ready bool

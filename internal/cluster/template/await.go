@@ -29,7 +29,7 @@ const (
 	noticeDelay = 2 * time.Second
 )
 
-// awaited has the pods that were Ready in the template.
+// awaited is the set of pods that a copied cluster waits for: those that were Ready in the source cluster.
 type awaited map[types.UID]awaitedPod
 
 type awaitedPod struct {
@@ -101,9 +101,9 @@ func (a awaited) pending(pods []v1.Pod, endpointSlices []discoveryv1.EndpointSli
 	return starting, stuck
 }
 
-// AwaitPods waits until the pods that were Ready in the template are Ready in a new copy, and are endpoints of their
-// Services, so that webhooks work. It prints a warning for pods that do not become Ready. For any other cluster it
-// returns immediately.
+// AwaitPods waits until the pods that were Ready in the source cluster are Ready in a newly created copy of it, and are
+// endpoints of their Services, so that webhooks work. It prints a warning for pods that do not become Ready. For any
+// other cluster it returns immediately.
 func AwaitPods(ctx context.Context, progress io.Writer, l layout.Layout) error {
 	var a awaited
 	if !fspath.Exists(awaitedFile(l)) {

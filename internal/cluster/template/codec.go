@@ -59,7 +59,8 @@ func newCodec(ctx context.Context, encryptionFile string) (codec, error) {
 	return c, nil
 }
 
-// transformer returns nil for a key that is not decoded.
+// transformer returns the encryption transformer for an etcd key, or nil if the key's resource is copied without
+// decoding.
 func (c codec) transformer(key string) value.Transformer {
 	for prefix, resource := range decoded {
 		if strings.HasPrefix(key, registry.Prefix+"/"+prefix+"/") {
@@ -87,8 +88,8 @@ func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, e
 	return all, nil
 }
 
-// encode writes the objects back to values. It deletes the keys of removed objects, and all keys outside the API's
-// prefix: the template's ID, keyring, credentials and servers.
+// encode serializes the objects into the values map, which is indexed by etcd key. It deletes the keys of removed
+// objects, and all keys outside the API's prefix: the template's ID, keyring, credentials and servers.
 func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {
 		return !strings.HasPrefix(key, registry.Prefix+"/") || c.transformer(key) != nil

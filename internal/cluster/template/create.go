@@ -75,7 +75,8 @@ func checkTarget(l, from layout.Layout) (exists bool, err error) {
 	return false, err
 }
 
-// resume completes an interrupted installation, after which cluster.json shows whether the cluster is a copy.
+// resume finishes an interrupted move of the staged files into the data directory. Only then does cluster.json show
+// whether the cluster is a copy.
 func resume(ctx context.Context, l layout.Layout) error {
 	if !backup.Installing(l) {
 		return nil
@@ -90,7 +91,9 @@ func resume(ctx context.Context, l layout.Layout) error {
 
 func copyLocked(ctx context.Context, progress io.Writer, c config.Config, src *source) error {
 	l, staging := c.Layout, backup.Staging(c.Layout)
-	if err := os.MkdirAll(staging.Data, 0o700); err != nil { // first, so that an interrupted copy is never mistaken for a new cluster
+	// Create the staging directory first: its presence keeps a server from treating an interrupted copy as a new
+	// cluster.
+	if err := os.MkdirAll(staging.Data, 0o700); err != nil {
 		return err
 	}
 	if err := l.Make(); err != nil {
@@ -127,7 +130,7 @@ func copyLocked(ctx context.Context, progress io.Writer, c config.Config, src *s
 // by the user.
 func imagesMarker(l layout.Layout) string { return filepath.Join(l.Node(), "template-images") }
 
-// imageRecords has the node's records of which pods may use a private image.
+// imageRecords is the path, within the data directory, of the node's records of which pods may use a private image.
 const imageRecords = "node/images"
 
 // discard removes what an earlier attempt has written, and leaves an empty staging directory.
@@ -149,7 +152,8 @@ func discard(l layout.Layout) error {
 	return os.MkdirAll(staging, 0o700)
 }
 
-// copyImages bypasses the staging directory, because the host's layer cache identifies image stores by their paths.
+// copyImages copies the source cluster's images directly into the data directory. It bypasses the staging directory,
+// because the host's layer cache identifies image stores by their paths.
 func copyImages(ctx context.Context, src *source, l layout.Layout) error {
 	if src.file != nil {
 		return nil
@@ -166,7 +170,9 @@ func copyImages(ctx context.Context, src *source, l layout.Layout) error {
 	if err := registry.Inherit(src.Layout, l); err != nil {
 		return err
 	}
-	if err := src.copyFiles(ctx, l.Data, imageRecords); err != nil { // after the images, because any pod may use an image that has no record
+	// Copy the access records after the images, so that no private image lacks its record. Any pod may use an image
+	// that has no record.
+	if err := src.copyFiles(ctx, l.Data, imageRecords); err != nil {
 		return err
 	}
 	if !fspath.Exists(src.Cluster()) {

@@ -17,8 +17,8 @@ import (
 // name the template's own ports or files.
 var inheritedFlags = []string{"controllers", "eviction-hard", "max-pods"}
 
-// Flags returns the template's saved flags that a copy starts with, until it has saved its own. It returns an error if
-// the caller cannot run a copy.
+// Flags returns the flags that a copied cluster inherits from its source, unless the copy has already saved its own. It
+// returns an error if the caller is not the host's root, which running a copy requires.
 func Flags(c config.Config) (settings.Values, error) {
 	if c.Template.From == "" {
 		return nil, nil

@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry"
 )
 
-// adapt makes the objects describe a cluster with one node, on which nothing runs yet. storage is the directory of its
-// volumes.
+// adapt rewrites the copied objects for a single-node cluster on which nothing runs yet. The storage argument is the
+// new cluster's volume directory.
 func adapt(all objects, node, storage string) {
 	maps.DeleteFunc(all, func(_ string, o runtime.Object) bool { return isDropped(o, node) })
 	for _, object := range all {
@@ -33,7 +33,7 @@ func adapt(all objects, node, storage string) {
 			resetPod(o, node)
 		case *v1.PersistentVolume:
 			moveVolume(o, storage)
-		case *coordinationv1.Lease: // an operator would wait for its predecessor's lease to expire
+		case *coordinationv1.Lease: // release the Lease, so that the restarted operator need not wait for it to expire
 			o.Spec.HolderIdentity = nil
 		default:
 			resetReadiness(o)
@@ -49,7 +49,7 @@ func isDropped(object runtime.Object, node string) bool {
 		return o.Namespace == v1.NamespaceNodeLease
 	case *v1.ConfigMap:
 		return registry.IsAnnouncement(o)
-	case *v1.Secret: // join tokens, and the sealed keys that belong to a server's token
+	case *v1.Secret: // drop join tokens, and the encrypted cluster keys stored for server join tokens
 		return o.Type == v1.SecretTypeBootstrapToken || o.Namespace == metav1.NamespaceSystem && slices.ContainsFunc(o.OwnerReferences, isBootstrapToken)
 	case *v1.Pod:
 		_, mirror := o.Annotations[v1.MirrorPodAnnotationKey]
@@ -67,8 +67,8 @@ func hasEnded(pod *v1.Pod) bool {
 	return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
 }
 
-// resetPod makes a pod start again, unless it has ended. A pod from another node is unbound rather than replaced, because
-// creating a pod may need a webhook that is not running yet.
+// resetPod makes a pod start again, unless it has ended. A pod from another node has its nodeName cleared instead of
+// being deleted, because creating a replacement may need a webhook that is not running yet.
 func resetPod(pod *v1.Pod, node string) {
 	if hasEnded(pod) {
 		return
@@ -120,7 +120,8 @@ type keys struct {
 	sign func(*v1.ServiceAccount, *v1.Secret) (string, error)
 }
 
-// rekey replaces the CA and the tokens that pods read when they start. The controllers would update them too late.
+// rekey replaces the CA and the tokens that pods read when they start. This cannot be left to the controllers, because
+// pods may start before the controllers have run.
 func rekey(all objects, k keys) error {
 	for m := range each[*v1.ConfigMap](all) {
 		if m.Name == "kube-root-ca.crt" {

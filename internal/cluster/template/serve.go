@@ -22,7 +22,7 @@ import (
 // IsCopy reports whether the cluster was created from a template.
 func IsCopy(l layout.Layout) bool { return config.PeekCluster(l).Template != "" }
 
-// Inside calls f where the cluster's server must run: for a copy, in its enclave.
+// Inside calls f in the cluster's dedicated namespaces if the cluster is a copy of a template, and directly otherwise.
 func Inside(l layout.Layout, f func() error) error {
 	if !IsCopy(l) {
 		return f()
@@ -34,8 +34,8 @@ func Inside(l layout.Layout, f func() error) error {
 	return e.Do(f)
 }
 
-// Enter moves the server of a copy into its enclave, by executing its command line again with more arguments. It
-// returns nil if the cluster is not a copy or the process is already in the enclave.
+// Enter re-executes this process, with additional arguments, in the dedicated namespaces of a copied cluster. It
+// returns nil if the cluster is not a copy or the process is already in those namespaces.
 func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 	if err := resume(ctx, l); err != nil || !IsCopy(l) {
 		return err
@@ -56,8 +56,8 @@ func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 	})
 }
 
-// Serve runs the server and must be called after Enter. While the server runs, Serve relays a copy's API port from the
-// host's loopback address, so that one kubeconfig works on the host and in the enclave.
+// Serve runs the server and must be called after Enter. For a copied cluster, it also forwards the API port from the
+// host's loopback address into the cluster's network namespace, so that the same kubeconfig works in both.
 func Serve(ctx context.Context, c config.Config, run func(context.Context, config.Config) error) error {
 	if !IsCopy(c.Layout) {
 		return run(ctx, c)
@@ -66,7 +66,7 @@ func Serve(ctx context.Context, c config.Config, run func(context.Context, confi
 	if err := errors.Join(err, checkFlags(c)); err != nil {
 		return err
 	}
-	if c.Parent == 0 { // an ephemeral cluster takes any free port
+	if c.Parent == 0 { // only a persistent cluster needs a fixed port; an ephemeral one takes any
 		c.APIPort = config.APIPortOf(c)
 	}
 	listener, err := e.ListenOnHost(ctx, "127.0.0.1:"+strconv.Itoa(c.APIPort))

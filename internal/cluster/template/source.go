@@ -39,7 +39,7 @@ func locate(from string) (layout.Layout, error) {
 	return layout.For(from)
 }
 
-// source is an open template.
+// source is the cluster or backup file that is being copied.
 type source struct {
 	layout.Layout          // for a backup, Data is the path of the backup file
 	file          *os.File // set for a backup
@@ -80,8 +80,8 @@ func (s *source) close() {
 	s.lock.Close()
 }
 
-// awaitSettled waits until a cluster is ready or stopped. In the latter case it takes the lock of host.Lock, in shared
-// mode so that several copies can be made concurrently.
+// awaitSettled waits until a cluster is ready or stopped. If it is stopped, awaitSettled takes the cluster's lock (see
+// host.Lock) to keep it from starting. The lock is shared, so that several copies can be made concurrently.
 func awaitSettled(ctx context.Context, l layout.Layout) (lock *os.File, err error) {
 	if lock, err = os.Open(l.Node()); err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (s *source) copyEncryption(dir string) error {
 	return os.WriteFile(layout.Layout{Data: dir}.Encryption(), data, 0o600)
 }
 
-// forkState creates the copy's etcd, after extract.
+// forkState creates the new cluster's etcd data from the source's, applying edit. It must be called after extract.
 func (s *source) forkState(ctx context.Context, staging layout.Layout, edit etcd.EditFunc) error {
 	if s.lock != nil {
 		return etcd.ForkStopped(ctx, s.Etcd(), staging.Etcd(), edit)

@@ -19,7 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// inputFiles match the users' files that settings refer to and that backups lack.
+// inputFiles are glob patterns for user-provided files that the settings may refer to. They are copied separately,
+// because backups do not include them.
 var inputFiles = []string{"config.json", "credential-providers", "seccomp", "certs", "*.crt", "*.key", "*.pem"}
 
 // stage writes everything except the images to the staging directory, and returns warnings for the user.
@@ -83,7 +84,7 @@ func stageIdentity(c config.Config, staging layout.Layout, template string) (con
 	return config.LoadCluster(c, nil) // applies --api-port, and rejects another node name or range
 }
 
-// stageKeys replaces the keys, so that neither cluster accepts the other's credentials.
+// stageKeys generates new keys for the copy, so that the copy and its source do not accept each other's credentials.
 func stageKeys(staging layout.Layout) (keys, error) {
 	if err := os.RemoveAll(staging.PKI()); err != nil {
 		return keys{}, err
@@ -92,11 +93,13 @@ func stageKeys(staging layout.Layout) (keys, error) {
 	if err != nil {
 		return keys{}, err
 	}
-	issuer, err := token.NewIssuer("", nil, []crypto.Signer{keyring.Signing.CA.ServiceAccountKey}) // legacy tokens have a fixed issuer
+	// The issuer name can be empty, because only legacy tokens are signed here and their issuer is fixed.
+	issuer, err := token.NewIssuer("", nil, []crypto.Signer{keyring.Signing.CA.ServiceAccountKey})
 	return keys{ca: keyring.Trust().CAs, sign: issuer.Legacy}, err
 }
 
-// stageSettings removes the list of local nodes, and each settings file that the user has provided for the copy.
+// stageSettings removes the staged files that the copy must not inherit: local-nodes.yaml, and any settings file that
+// the user has already put into the copy's data directory.
 func stageSettings(c config.Config, staging layout.Layout) error {
 	entries, err := os.ReadDir(staging.Data)
 	for _, e := range entries {
@@ -105,7 +108,8 @@ func stageSettings(c config.Config, staging layout.Layout) error {
 			err = errors.Join(err, os.Remove(filepath.Join(staging.Data, e.Name())))
 		}
 	}
-	if !fspath.Exists(staging.CredentialProviderBinDir()) && c.Node.CredentialProviderDir == "" { // the node cannot start with a provider configuration but no binaries
+	// Drop the credential provider configuration if its binaries are missing, or the node would fail to start.
+	if !fspath.Exists(staging.CredentialProviderBinDir()) && c.Node.CredentialProviderDir == "" {
 		err = errors.Join(err, fspath.RemoveIfExists(staging.CredentialProviders()))
 	}
 	return err
@@ -114,7 +118,8 @@ func stageSettings(c config.Config, staging layout.Layout) error {
 // maxListed is the number of volumes that a message names.
 const maxListed = 5
 
-// stageVolumes creates the directories that a backup without volumes lacks.
+// stageVolumes creates an empty directory for each volume whose data is missing, as in a backup made without --volumes.
+// Unless share is true, it fails if the copy could write to volumes of its source.
 func stageVolumes(all objects, node string, staging layout.Layout, share bool) (warnings []string, err error) {
 	if shared := sharedVolumes(all); len(shared) > 0 && !share {
 		return nil, fmt.Errorf("the copy would write to the template's data in volumes that cannot be copied: %s\n"+

@@ -37,7 +37,8 @@ func Configure(ctx context.Context, out, progress io.Writer, c config.Config) er
 		name, err := addContext(ctx, c, path, false, user.Owner)
 		if err == nil {
 			fmt.Fprintf(out, "kubectl now uses it: context %q in %s\n", name, path)
-			if user.name != "" { // under sudo, the command may be running in a root shell
+			// Under sudo, the user may be in a root shell, so also print how root's kubectl can reach the cluster.
+			if user.name != "" {
 				fmt.Fprintf(out, "export KUBECONFIG=%s # for root's kubectl\n", own)
 			}
 			return nil
@@ -89,8 +90,8 @@ func addContext(ctx context.Context, c config.Config, path string, unattended bo
 	return kubeconfig.Add(ctx, path, access, contextNames(c.Layout, path == c.Kubeconfig), owner)
 }
 
-// contextNames returns the names to try for the cluster's context, in order of preference.
-// In a file that was named by --kubeconfig the first is "proa", unless the cluster has a name.
+// contextNames returns the names to try for the cluster's context, in order of preference. If named is true, the file
+// was given by --kubeconfig, and an unnamed cluster tries plain "proa" first.
 func contextNames(l layout.Layout, named bool) []string {
 	if name := datadir.NameOf(l.Data); name != "" && name != datadir.DefaultName {
 		return []string{"proa-" + name, "proa-" + l.ID}
@@ -150,8 +151,8 @@ func RemoveContexts(ctx context.Context, out, progress io.Writer, l layout.Layou
 	}
 }
 
-// Share adds the cluster to the file that --kubeconfig names, if it names one.
-// It is for the server, which must not replace a revoked credential.
+// Share adds the cluster to the file that --kubeconfig names, if it names one. The server calls it unattended, so it
+// never replaces a revoked credential.
 func Share(ctx context.Context, c config.Config) error { return share(ctx, c, true) }
 
 func share(ctx context.Context, c config.Config, unattended bool) error {

@@ -38,16 +38,16 @@ func Issue(ctx context.Context, l layout.Layout, r users.Request) (kubeconfig.Ac
 	return access, nil
 }
 
-// adminAccess returns the credentials that `proa up` writes to the kubeconfig file at path, or prints if path is "". An
-// ephemeral cluster has nothing to revoke, and a running older release accepts no revocable credential, so both get the
-// credentials of the kubeconfig in the data directory.
+// adminAccess returns the credentials that `proa up` writes to the kubeconfig file at path, or prints if path is "". It
+// normally issues a revocable credential. It reuses the kubeconfig in the data directory instead if the cluster is
+// ephemeral, or if the running server is too old to support revocation.
 func adminAccess(ctx context.Context, c config.Config, path string, unattended bool) (kubeconfig.Access, error) {
 	if !c.Ephemeral && c.Parent == 0 {
 		r := AdminRequest()
 		r.Kubeconfig, r.Unattended = path, unattended
 		switch access, err := Issue(ctx, c.Layout, r); {
 		case errors.Is(err, control.ErrOldServer):
-		case errors.Is(err, ErrPending): // `proa up` reports the server's problem
+		case errors.Is(err, ErrPending): // the credential will work later; `proa up` reports the server's problem
 			return access, nil
 		default:
 			return access, err

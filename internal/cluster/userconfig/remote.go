@@ -15,8 +15,9 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// ServerURLs returns the URL of the named server or, without a name, the URLs of all servers, which are given as
-// HOST:PORT. The "local" parameter is the URL for this host.
+// ServerURLs returns the API server URLs for a kubeconfig that is used on other hosts. If named is set, the result is
+// only that server. Otherwise it has a URL for each HOST:PORT in the list. The local argument is this host's API server
+// URL.
 func ServerURLs(local, named string, all []string) (urls []string, err error) {
 	if named != "" {
 		u, err := completeURL(local, named)

@@ -18,7 +18,9 @@ import (
 // UseCluster points $KUBECONFIG at the cluster's own file. It returns an error if there
 // is none: without a kubeconfig, kubectl would try localhost:8080.
 func UseCluster(l layout.Layout) error {
-	_, err := os.ReadFile(l.Kubeconfig()) // in a data directory that is a mount point, other users may see the file but not read it
+	// Read the file instead of calling Stat: if the data directory is a mount point, other users may see the file
+	// without being able to read it.
+	_, err := os.ReadFile(l.Kubeconfig())
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && datadir.IsDefault(l.Data) && fspath.Exists(clientcmd.RecommendedHomeFile):
 		return nil
@@ -34,7 +36,8 @@ func UseCluster(l layout.Layout) error {
 	return os.Setenv("KUBECONFIG", l.Kubeconfig())
 }
 
-// UseOwnContext selects the context that OwnContext returns. It returns kubectl's arguments.
+// UseOwnContext points kubectl at the cluster's context in the user's own kubeconfig. It returns args, with --context
+// added if necessary.
 func UseOwnContext(l layout.Layout, args []string) ([]string, error) {
 	name, err := OwnContext(l)
 	if err != nil {

@@ -16,7 +16,7 @@ type Mark struct {
 	Version string `json:"version,omitempty"` // the last proa version that used the directory
 }
 
-// CurrentMark returns the mark of this release.
+// CurrentMark returns the data format and version of this release.
 func CurrentMark() Mark { return Mark{Format: Format, Version: version.Proa} }
 
 // Check returns an error if the directory has a newer format than this release knows.

@@ -89,7 +89,8 @@ func DataDirs(runDir string) ([]string, error) {
 	return dirs, nil
 }
 
-// Make creates the directories with mode 0700, the marker, and the links Data/run to Run and Run/data to Data.
+// Make creates the directories with mode 0700, the marker file, and two symlinks: Data/run points to Run, and Run/data
+// points to Data.
 func (l Layout) Make() error {
 	if err := os.MkdirAll(l.Data, 0o700); err != nil {
 		return fmt.Errorf("create directory: %w", err)

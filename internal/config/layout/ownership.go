@@ -52,7 +52,8 @@ func (l Layout) mark() error {
 	if err != nil {
 		return err
 	}
-	// The node would unmount and delete the contents of these directories, even if they belong to a kubelet.
+	// Reject pre-existing pods and plugins directories. The node would unmount and delete their contents, even if they
+	// belong to a kubelet.
 	for _, dir := range []string{l.Pods(), l.Plugins()} {
 		if slices.Contains(foreign, filepath.Base(dir)) {
 			return fmt.Errorf("%s belongs to other software: choose an empty directory with --data-dir", dir)

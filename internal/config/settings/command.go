@@ -43,7 +43,8 @@ func ParseCommand(l layout.Layout, args []string) (Command, bool) {
 		c.Flags[name] = append(c.Flags[name], value)
 	}
 	if c.Flags[SecretsFlag] != nil {
-		secrets, _ := Load(SecretsPath(l)) // on error, the missing secrets count as changed settings
+		// If the file cannot be read, the secrets are omitted, so a later comparison treats them as changed.
+		secrets, _ := Load(SecretsPath(l))
 		c.Flags = c.Flags.With(secrets)
 		delete(c.Flags, SecretsFlag)
 	}

@@ -74,7 +74,8 @@ func readText(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	for i, line := range strings.Split(text, "\n") { // the YAML parser reports bad characters without a line number
+	// Check for invalid characters here, because the YAML parser reports them without a line number.
+	for i, line := range strings.Split(text, "\n") {
 		if !utf8.ValidString(line) || strings.ContainsFunc(line, func(r rune) bool { return r != '\t' && unicode.IsControl(r) }) {
 			return nil, errorAt(i+1, "not valid text: save the file as UTF-8")
 		}

@@ -51,7 +51,8 @@ func Write(ctx context.Context, w io.Writer, s Source) (incomplete []string, err
 	parts := append(hostParts(s), s.Parts...)
 	if s.API == nil {
 		problems.WriteString("nodes, pods and events: there is no API server on this host, or it is not running\n")
-	} else if err := known.addCluster(ctx, s.API); err != nil { // status messages and events may contain secrets
+	} else if err := known.addCluster(ctx, s.API); err != nil {
+		// Omit the objects: their status messages and events may contain secrets that cannot be redacted.
 		fmt.Fprintf(&problems, "nodes, pods and events are left out, because the secrets to redact could not be listed: %v\n", err)
 		incomplete = append(incomplete, "objects")
 	} else {

@@ -40,12 +40,12 @@ func (e *engine) custom(u *unstructured.Unstructured) verdict {
 		v.add(e.route(u)...)
 	case u.GetNamespace() != "":
 		for _, owned := range workloadKinds {
-			// Follow Jobs only if the object is failing, because a later Job may have superseded a failed one.
+			// Examine owned Jobs only if the object is failing, because a later Job may have superseded a failed one.
 			if owned != jobs.groupKind() || len(failing) > 0 {
 				v.add(follow(e, kind[Resource](owned).ownedBy(e, u)...)...)
 			}
 		}
-		v.add(failing...) // the failing conditions may be unrelated to the owned workloads
+		v.add(failing...) // always report the conditions, which may be unrelated to the owned workloads
 		return v
 	}
 	if !hasError(v.findings) {

@@ -14,7 +14,7 @@ import (
 
 type finding = explain.Finding
 
-// verdict is the result of a rule.
+// verdict is the result of diagnosing one object.
 type verdict struct {
 	state    string    // a verb phrase, such as "has 0 of 2 replicas available"
 	findings []finding // a finding with no Object refers to the examined object
@@ -27,7 +27,7 @@ type engine struct {
 	*Snapshot
 	needs    Needs
 	verdicts map[explain.Ref]verdict
-	samples  map[string]*v1.Pod        // one representative pod per podSignature
+	samples  map[string]*v1.Pod        // one representative of each group of replicas in the same state
 	owners   map[explain.Ref]types.UID // maps each pod to its controller's UID
 	indexes  map[List]index
 }

@@ -18,7 +18,8 @@ const (
 	installAddon   = "install a controller with `proa up --addons ingress`"
 )
 
-// noIngressClass is a cluster-wide cause, so its findings are merged across Ingresses.
+// noIngressClass is the explanation shared by all Ingresses in a cluster without an IngressClass. Findings with this
+// text are merged into one.
 const noIngressClass = "the cluster has no IngressClass"
 
 func (e *engine) ingress(in *networkingv1.Ingress) verdict {

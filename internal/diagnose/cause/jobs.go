@@ -115,7 +115,8 @@ func (e *engine) missedRuns(c *batchv1.CronJob, last time.Time) []finding {
 	if err != nil || schedule.Next(last).IsZero() {
 		return []finding{{Reason: "InvalidSchedule", What: "never runs", Because: fmt.Sprintf("no date matches %q", c.Spec.Schedule), Remedy: "correct the schedule: minute, hour, day of month, month, day of week"}}
 	}
-	// The server's time zone is unknown, so only the interval between two runs is used.
+	// The server's time zone is unknown, so the exact run times are too. Treat a run as skipped only once a full
+	// schedule interval has passed since the last run.
 	next := schedule.Next(last)
 	if c.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent && len(c.Status.Active) > 0 && e.Now.After(next) && e.Now.Sub(last) > schedule.Next(next).Sub(next) {
 		return []finding{{Reason: "JobAlreadyActive", Severity: explain.Warning, What: "skips its runs", Because: "job " + c.Status.Active[0].Name + " is still active, and concurrencyPolicy is Forbid"}}

@@ -145,7 +145,9 @@ func pulls(report explain.Report) (found []finding) {
 			continue
 		}
 		f := finding{Subject: a.Container, Reason: "Pulling", Severity: explain.Progress, What: "is pulling its image", Because: a.Why, Since: a.Since}
-		if strings.Contains(a.Why, "; try ") { // attempts against an unreachable registry are slow to fail
+		// The message shows that this is a retry. Warn now, because a pull from an unreachable registry is slow to
+		// fail.
+		if strings.Contains(a.Why, "; try ") {
 			f.Severity, f.What = explain.Warning, "is retrying a failed pull"
 		}
 		found = append(found, f)

@@ -36,7 +36,7 @@ func (e *engine) autoscaler(h *autoscalingv2.HorizontalPodAutoscaler) verdict {
 			f.Severity = explain.Info
 		case c.Status != v1.ConditionFalse || c.Type != autoscalingv2.AbleToScale && c.Type != autoscalingv2.ScalingActive:
 			continue
-		case strings.HasSuffix(c.Reason, "ResourceMetric"): // new pods have no metrics yet
+		case strings.HasSuffix(c.Reason, "ResourceMetric"): // allow a grace period, because new pods have no metrics yet
 			f.Severity = explain.After(2*time.Minute, f.Since, e.Now, explain.Error)
 		case strings.HasSuffix(c.Reason, "Metric"):
 			f.Remedy = "only CPU and memory metrics are built in: a metrics adapter must serve this one"

@@ -102,7 +102,8 @@ func (k kind[T]) list(e *engine, namespace string) (objects []T, known bool) {
 	return k.read(e, namespace, indexKey{}, true)
 }
 
-// hints is like list, but marks the list as optional because it is used only to refine a remedy.
+// hints is like the list method, for objects that only improve a suggested fix. A failure to fetch them is not
+// reported.
 func (k kind[T]) hints(e *engine, namespace string) []T {
 	objects, _ := k.read(e, namespace, indexKey{}, false)
 	return objects

@@ -23,7 +23,7 @@ import (
 type Config struct {
 	DataDir string
 	Exists  bool // the data directory already holds a cluster
-	APIPort int  // 0 skips the check
+	APIPort int  // port that must be free; 0 skips the check
 	// Programs returns an error if a binary that proa runs is missing. If nil, the check is skipped.
 	Programs func() error
 	// PodNetwork returns an error if pods cannot open the connections they need. It is nil, and the check is skipped,
@@ -73,7 +73,8 @@ func Checks(c Config) []Check {
 	return checks
 }
 
-// sudoRemedy names the binary by its path if sudo may not find it: on RHEL, sudo does not search /usr/local/bin.
+// sudoRemedy returns the advice to rerun with sudo. It includes the binary's full path if sudo may not find it: on
+// RHEL, sudo does not search /usr/local/bin.
 func sudoRemedy(binary string) string {
 	if slices.Contains([]string{"/usr/bin", "/usr/sbin", "/bin", "/sbin"}, filepath.Dir(binary)) {
 		return "Run it again with sudo"

@@ -79,7 +79,7 @@ func sorted(spans []control.Span) []control.Span {
 	return out
 }
 
-// chart has a lane for the pod and one for each container, on a common time axis.
+// chart has one row (lane) for the pod and one for each container, on a common time axis.
 type chart struct {
 	style Style
 	axis  axis
@@ -87,7 +87,7 @@ type chart struct {
 	lanes []string
 	cells map[string][]symbol
 	used  []symbol
-	label int // width of the lanes' names
+	label int // width of the row labels, in columns
 }
 
 func newChart(spans []control.Span, end time.Time, s Style) *chart {
@@ -150,7 +150,7 @@ func (c *chart) draw(s control.Span, l symbol) {
 	}
 }
 
-// drawEnd marks whether a run succeeded.
+// drawEnd draws a success or failure symbol at the point where a container exited.
 func (c *chart) drawEnd(s control.Span) {
 	if s.Kind != "run" || s.To.IsZero() {
 		return
@@ -232,7 +232,7 @@ func (c *chart) writeLegend(w io.Writer, indent string) {
 	}
 }
 
-// writeSpans lists the spans with their start, duration and lane.
+// writeSpans lists the spans with their start, duration and container.
 func writeSpans(w io.Writer, s Style, spans []control.Span, end time.Time, limit int) {
 	began := spans[0].From
 	spans = slices.DeleteFunc(slices.Clone(spans), func(x control.Span) bool { return x.Kind == "phase" || x.Kind == "ready" })

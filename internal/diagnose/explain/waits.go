@@ -54,7 +54,8 @@ var failedWaits = []struct{ prefix, reason string }{
 	{"finalizers", Finalizer},
 }
 
-// waiting converts a wait to a Finding. Any text after a colon becomes the reason.
+// waiting converts a condition that the node agent is waiting for to a Finding. Any text after a colon in w.For becomes
+// the Because field.
 func (a *Report) waiting(w control.Wait) Finding {
 	what, why, _ := strings.Cut(w.For, ", which failed: ")
 	if why == "" {

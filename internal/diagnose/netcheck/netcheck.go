@@ -159,8 +159,7 @@ func (p *testPod) listen(addr netip.Addr) (l net.Listener, err error) {
 	return l, err
 }
 
-// onOwnThread runs the callback on a dedicated thread, then restores the thread's network namespace. The restore is
-// needed because the thread may be the main thread, which never exits and determines /proc/PID/ns/net.
+// onOwnThread runs the callback on a dedicated thread, then restores the thread's network namespace.
 func onOwnThread(do func() error) error {
 	return osthread.Do(func() error {
 		own, err := netns.Get()

@@ -61,7 +61,8 @@ func (g *guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// loopbackHost reports whether a Host header names this host. Any port is accepted, because SSH may forward it.
+// loopbackHost reports whether a Host header names this host. Any port is accepted, because the browser may connect
+// through an SSH tunnel on a different port.
 func loopbackHost(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {

@@ -30,7 +30,7 @@ var resources = []struct{ name, group string }{
 // batchPause is the time during which changes are collected before they are sent.
 const batchPause = 100 * time.Millisecond
 
-// keepalive is the maximum interval between lines, which lets the page detect a lost connection.
+// keepalive is the maximum interval between writes to the update stream, which lets the page detect a lost connection.
 const keepalive = 15 * time.Second
 
 // feed serves all resources as one stream of lines, each a JSON array of [change]. It is one
@@ -63,8 +63,8 @@ func (f *feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	writeBatches(ctx, w, changes)
 }
 
-// path returns the API path for listing a resource: across all namespaces, or in the user's namespace if that is
-// forbidden.
+// path returns the API path for listing a resource: across all namespaces, or in the user's namespace if the user may
+// not list all namespaces.
 func (f *feed) path(ctx context.Context, group, resource string) string {
 	all := group + "/" + resource
 	err := f.client.Get().AbsPath(all).SetHeader("Accept", asTable).Param("limit", "1").Do(ctx).Error()

@@ -47,8 +47,8 @@ const (
 	restartLimit = 3
 )
 
-// AwaitPod returns the pod once it is Ready. It fails if the container keeps exiting or the pod makes no progress.
-// activity describes what the node is doing with the pod; any change counts as progress.
+// AwaitPod returns the pod once it is Ready. It fails if the container keeps exiting or the pod makes no progress. The
+// activity callback describes what the node is doing with the pod; any change counts as progress.
 func AwaitPod(ctx context.Context, client kubernetes.Interface, name string, activity func(context.Context) string) (*v1.Pod, error) {
 	open := func() (watch.Interface, error) {
 		return client.CoreV1().Pods(metav1.NamespaceDefault).Watch(ctx, metav1.SingleObject(metav1.ObjectMeta{Name: name}))
@@ -67,7 +67,7 @@ func AwaitPod(ctx context.Context, client kubernetes.Interface, name string, act
 			return nil, ctx.Err()
 		case e, ok := <-w.ResultChan():
 			pod, isPod := e.Object.(*v1.Pod)
-			if !ok || !isPod { // a server that is overloaded ends watches
+			if !ok || !isPod { // reopen the watch, which an overloaded server may have closed
 				next, err := open()
 				if err != nil {
 					return nil, err
