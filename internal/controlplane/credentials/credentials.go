@@ -143,11 +143,11 @@ func (c *Set) NodeRanges() []netip.Prefix { return c.nodeRanges }
 // Bundle returns the trusted cluster CAs in PEM.
 func (c *Set) Bundle() []byte { return c.Keyring().Trust().CAs }
 
-// Adopt implements rotation.Source for the server's own node. It only returns the public part of the keyring, because
-// that node's certificates are part of the Set.
+// Adopt implements rotation.Source for the node that runs in the server's process. It has nothing to renew, because the
+// Set already issues that node's certificates, so it only returns the public part of the keyring.
 func (c *Set) Adopt(context.Context) (pki.Trust, error) { return c.Keyring().Trust(), nil }
 
-// ServeHTTP serves pki.TrustPath.
+// ServeHTTP responds with the cluster's trusted CAs and key rotation state as JSON. It serves pki.TrustPath.
 func (c *Set) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(c.Keyring().Trust()) // fails only if the client has disconnected

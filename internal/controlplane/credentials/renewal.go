@@ -12,7 +12,8 @@ import (
 const (
 	// renewalAge is the age at which certificates are renewed.
 	renewalAge = pki.CertValidity / 2
-	// renewalInterval is how often the certificates' age is checked. It is short because the clock may jump by years.
+	// renewalInterval is how often the certificates' age is checked. It is short so that certificates are reissued soon
+	// after a clock jump, which may be years.
 	renewalInterval = time.Minute
 )
 
@@ -67,7 +68,8 @@ func (r *Renewal) Apply(ctx context.Context) error {
 	if err := r.Credentials.WriteKubeconfig(r.Server, r.Kubeconfig); err != nil {
 		return err
 	}
-	if err := r.Renewed(ctx); err != nil { // not fatal: users' kubeconfig files may be invalid
+	// Only log the error: a user's invalid kubeconfig file must not fail the renewal.
+	if err := r.Renewed(ctx); err != nil {
 		r.Log.Warn("A kubeconfig file still has the old certificate", "err", err)
 	}
 	return nil

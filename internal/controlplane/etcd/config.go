@@ -29,9 +29,9 @@ type Config struct {
 	// whether the state in Dir was rolled back.
 	Witnesses []string
 	// ForceNewCluster restarts the embedded member as a single-member cluster that keeps its data and begins a new
-	// incarnation. It is used to recover from a loss of quorum.
+	// incarnation (generation of the etcd history). It is used to recover from a loss of quorum.
 	ForceNewCluster bool
-	// Incarnation is the incarnation of the cluster to Join.
+	// Incarnation identifies the latest restore or recovery of the cluster being joined; 0 if there was none.
 	Incarnation int64
 
 	// NoFsync trades durability for speed; for tests only.

@@ -19,10 +19,11 @@ const (
 	// minFree is the free disk space below which writes are rejected. etcd exits the process when a write fails, so
 	// this space is reserved for its internal writes and for deletions.
 	minFree = 32 << 20
-	// plenty is the free space above which the disk is checked at most once per freeInterval. No disk fills up that fast.
+	// plenty is the free space above which the disk is checked at most once per freeInterval. No disk can lose that
+	// much space within one interval.
 	plenty       = 2 << 30
 	freeInterval = 100 * time.Millisecond
-	// reserveInterval is how often the database's file is checked for new holes.
+	// reserveInterval is how often the database file is checked for sparse growth that needs disk blocks allocated.
 	reserveInterval = 10 * time.Second
 )
 
@@ -37,7 +38,7 @@ type diskGuard struct {
 	reserved int64     // size of the database file at the last fallocate
 }
 
-// check returns an error for clients of the API if the disk is almost full.
+// check returns an API status error if the disk is almost full.
 func (g *diskGuard) check() error {
 	now := time.Now()
 	if last := g.plentyAt.Load(); last != nil && now.Sub(*last) < freeInterval {
@@ -101,8 +102,8 @@ func (e *rejection) Status() metav1.Status {
 // a segment at startup, and later exits the process if the disk was too full for it.
 func spareSegment(dir string) string { return filepath.Join(dir, "member", "wal", "0.tmp") }
 
-// keepSpareSegment reserves disk space for the next start. Call it when the member has
-// stopped.
+// keepSpareSegment preallocates a WAL segment, so that etcd has one at its next start even if the disk is full. Call it
+// when the member has stopped.
 func keepSpareSegment(dir string) error {
 	f, err := os.OpenFile(spareSegment(dir), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -115,7 +116,8 @@ func keepSpareSegment(dir string) error {
 	return nil
 }
 
-// useSpareSegment recovers the spare segment of a killed member, which etcd may have left as 1.tmp instead of 0.tmp.
+// useSpareSegment recovers the preallocated WAL segment of a killed member, which etcd may have left as 1.tmp instead
+// of 0.tmp.
 func useSpareSegment(dir string) {
 	spare := spareSegment(dir)
 	if _, err := os.Stat(spare); errors.Is(err, fs.ErrNotExist) {

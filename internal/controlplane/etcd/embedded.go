@@ -33,8 +33,8 @@ const (
 	// Nothing listens there.
 	memberURL = "http://127.0.0.1:1"
 
-	// defaultTick is etcd's own default. A shorter one would not make the start faster, because a single member is
-	// elected immediately (see electSelf), and each tick wakes the idle process twice.
+	// defaultTick is the raft tick interval, and equals etcd's default. A shorter one would not make the start faster,
+	// because a single member is elected immediately (see electSelf), and each tick wakes the idle process twice.
 	defaultTick = 100 * time.Millisecond
 	// electionTicks is the election timeout, which raft randomizes to up to twice this value. etcd's default is 10;
 	// with 7, failover takes less than 1.5 s.
@@ -53,8 +53,8 @@ const (
 	// batchInterval is how often etcd commits to the database file; its default is 100 ms. Uncommitted writes are durable
 	// in the write-ahead log, which is replayed at startup.
 	batchInterval = time.Second
-	// progressInterval is how often etcd sends progress notifications to idle watches. Revisions are compacted after 5
-	// minutes, and a watch cannot resume from a compacted one.
+	// progressInterval is how often etcd sends progress notifications to idle watches. They keep a watch's revision
+	// recent: revisions are compacted after 5 minutes, and a watch cannot resume from a compacted one.
 	progressInterval = time.Minute
 
 	defaultLimit    = 8 << 30 // database size limit; the maximum that etcd recommends
@@ -157,7 +157,8 @@ func (s *Store) launch(ctx context.Context, c Config, log *zap.Logger) (err erro
 	if s.member, err = startMember(c, log); err != nil {
 		return err
 	}
-	if c.Peers != nil && c.Peers.Listener == nil && len(s.member.Cluster().Members()) > 1 { // it would wait for a quorum forever
+	// A member that has peers but no peer listener would wait for a quorum forever.
+	if c.Peers != nil && c.Peers.Listener == nil && len(s.member.Cluster().Members()) > 1 {
 		return Outdate(c.Dir, "its settings and keys are from before the other servers joined")
 	}
 	s.witness.attach(s.member)

@@ -19,7 +19,7 @@ const (
 	// connectTimeout bounds the wait for an external cluster, which may be starting or
 	// electing a leader.
 	connectTimeout = 20 * time.Second
-	// healthTimeout bounds the health checks of an external cluster's members after connectTimeout.
+	// healthTimeout bounds the per-member health checks that diagnose a failed connection to an external cluster.
 	healthTimeout = 5 * time.Second
 )
 

@@ -14,7 +14,7 @@ const fenceKey = "proa.dev/leader-fence"
 // such a transaction to the new leader long after its client has timed out, which could re-create a deleted object.
 type fencedKV struct {
 	clientv3.KV
-	// revision returns the member's current revision, or 0 if no fence is needed.
+	// revision returns the member's current revision, or 0 to skip the check for leader changes.
 	revision func() int64
 }
 
@@ -72,8 +72,8 @@ func (t *fencedTxn) commitFenced(submitted int64) (done *clientv3.TxnResponse, v
 	return done, len(fence) > 0 && fence[0].ModRevision > submitted, nil
 }
 
-// fenceRevision returns the embedded member's current revision. It returns 0, which disables fencedKV, if the member has
-// no peer port.
+// fenceRevision returns the embedded member's current revision. If the member accepts no peers, it returns 0, which
+// disables fencedKV's check for leader changes.
 func (s *Store) fenceRevision() int64 {
 	if s.PeerPort() == 0 {
 		return 0

@@ -28,16 +28,17 @@ const (
 	joiningFile     = "joining" // exists until a new member has received the state
 )
 
-// ForcedRecovery is the content of the recovery marker file after `proa recover --force`. Without --force, the file holds
-// the incarnation from before the recovery.
+// ForcedRecovery is the content of the recovery marker file after `proa recover --force`. Without --force, the file
+// holds the number that Incarnation returned before the recovery.
 const ForcedRecovery = "forced"
 
-// ErrSuperseded means that the cluster continues in a later incarnation than this member's.
+// ErrSuperseded means that the cluster was restored or recovered without this member, whose data is therefore obsolete.
 var ErrSuperseded = errors.New("the cluster was restored or recovered without this server")
 
 func memberDir(dir string) string { return filepath.Join(dir, "member") }
 
-// Incarnation returns the incarnation of the state in a data directory of etcd.
+// Incarnation returns the generation of the etcd history in dir. It is 0 for a new cluster, and increases with each
+// restore or recovery.
 func Incarnation(dir string) (int64, error) {
 	path := filepath.Join(memberDir(dir), incarnationFile)
 	data, err := os.ReadFile(path)
@@ -54,7 +55,8 @@ func Incarnation(dir string) (int64, error) {
 	return n, nil
 }
 
-// Incarnation returns the incarnation of the embedded member's state, and 0 for an external cluster.
+// Incarnation returns the generation of the embedded member's history, which increases with each restore or recovery.
+// It is 0 for an external cluster.
 func (s *Store) Incarnation() int64 { return s.incarnation }
 
 func writeIncarnation(dir string, n int64) error {
@@ -64,8 +66,8 @@ func writeIncarnation(dir string, n int64) error {
 	return atomicfile.Write(filepath.Join(memberDir(dir), incarnationFile), fmt.Appendln(nil, n), 0o600)
 }
 
-// Supersede marks the state in dir as superseded by the given server's later incarnation, and returns ErrSuperseded.
-// Marked state starts only with ForceNewCluster.
+// Supersede marks the data in dir as obsolete because the given server has a later restore or recovery of the cluster,
+// and returns ErrSuperseded. etcd then starts from dir only with ForceNewCluster.
 func Supersede(dir, server string) error {
 	if err := atomicfile.Write(filepath.Join(memberDir(dir), supersededFile), []byte(server), 0o600); err != nil {
 		return errors.Join(supersededBy(server), err)
@@ -73,7 +75,7 @@ func Supersede(dir, server string) error {
 	return supersededBy(server)
 }
 
-// CheckCurrent returns ErrSuperseded or ErrOutdated if Supersede or Outdate was called for the state in dir.
+// CheckCurrent returns ErrSuperseded or ErrOutdated if the etcd data in dir has been marked as obsolete.
 func CheckCurrent(dir string) error {
 	if reason, err := os.ReadFile(filepath.Join(memberDir(dir), outdatedFile)); err == nil {
 		return outdatedBy(string(reason))
@@ -96,13 +98,14 @@ func HasState(dir string) bool {
 
 func isJoining(dir string) bool { return fspath.Exists(filepath.Join(memberDir(dir), joiningFile)) }
 
-// minRevisionBump is the revision bump that etcd's documentation recommends for Kubernetes.
+// minRevisionBump is how far etcd's documentation recommends advancing the revision when restoring a Kubernetes
+// cluster.
 const minRevisionBump = 1_000_000_000
 
-// firstRevision returns the first revision of a new incarnation, given the last revision of the restored state. It must
-// exceed the revisions of all other incarnations, so that clients never see a revision reused. Those are unknown, so it
-// uses the current time in microseconds, which works even if a backup is restored twice. If the clock is behind, it adds
-// minRevisionBump instead.
+// firstRevision returns the revision at which etcd resumes after a restore or recovery, given the last revision of the
+// restored data. Clients must never see a revision reused, but the highest revision that the cluster ever reached is
+// unknown. The result is therefore the current time in microseconds, which works even if a backup is restored twice. If
+// the clock is behind, the result is last+minRevisionBump.
 func firstRevision(last int64, now time.Time) int64 {
 	if first := now.UnixMicro(); first > last {
 		return first
@@ -110,8 +113,8 @@ func firstRevision(last int64, now time.Time) int64 {
 	return last + minRevisionBump
 }
 
-// reincarnate replaces the state in c.Dir with a single-member copy in a new incarnation. It may be called again after
-// an interruption.
+// reincarnate rebuilds the etcd data in c.Dir as a single-member cluster with a new cluster ID and a higher revision.
+// It may be called again after an interruption.
 func reincarnate(ctx context.Context, c Config, log *zap.Logger) error {
 	staging, previous := filepath.Join(c.Dir, "recovering"), filepath.Join(c.Dir, "recovering", "previous")
 	if fspath.Exists(memberDir(c.Dir)) || !fspath.Exists(previous) {

@@ -61,7 +61,9 @@ func Join(ctx context.Context, c Config, cluster, own string) (s *Store, err err
 // setAside moves the member directory out of the way, and returns a function that puts it back.
 func setAside(dir string) (undo func() error, err error) {
 	member, aside := memberDir(dir), memberDir(dir)+".replaced"
-	if !fspath.Exists(member) || isJoining(dir) { // leftovers of an interrupted join must not overwrite the state that it set aside
+	// Delete the partial data of an interrupted join. Moving it aside would overwrite the original data that is saved
+	// there.
+	if !fspath.Exists(member) || isJoining(dir) {
 		return func() error { return os.RemoveAll(member) }, os.RemoveAll(member)
 	}
 	if err := os.RemoveAll(aside); err != nil {
@@ -176,8 +178,8 @@ func (j *joiner) makeRoom(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// removeSilentLearners removes an unresponsive learner left by a killed join. etcd allows only one learner, so it would
-// block all further joins.
+// removeSilentLearners removes an unresponsive learner left by an interrupted join. etcd allows only one learner, so
+// the leftover would block all further joins.
 func (j *joiner) removeSilentLearners(ctx context.Context, client *clientv3.Client) error {
 	have, err := client.MemberList(ctx)
 	if err != nil {

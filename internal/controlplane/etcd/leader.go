@@ -18,8 +18,8 @@ type leadership interface {
 	LeaderChangedNotify() <-chan struct{} // closed when the leader changes
 }
 
-// requireLeader returns an API error if there is no leader within leaderTimeout. Otherwise the write would time out in
-// etcd, and might still be applied later.
+// requireLeader returns an API error if there is no leader within leaderTimeout. Without this check, a write would time
+// out in etcd, and might still be applied later.
 func requireLeader(ctx context.Context, member leadership) error {
 	changed := member.LeaderChangedNotify()
 	if member.Leader() != 0 {

@@ -19,7 +19,8 @@ func (s *Store) Connected() context.Context {
 	return context.Background()
 }
 
-// followLeader maintains Connected, and writes the fence (see fencedKV) whenever this member becomes the leader. It
+// followLeader cancels and renews the context that Connected returns as the etcd leader comes and goes. When this
+// member becomes the leader, it writes fenceKey, which aborts transactions submitted under the previous leader. It
 // returns when ctx is cancelled.
 func (s *Store) followLeader(ctx context.Context) {
 	disconnect := s.connect()

@@ -12,21 +12,23 @@ import (
 )
 
 const (
-	// slowWrite is how long a write runs before it starts watching for a leader change. No election completes sooner.
+	// slowWrite is how long a write runs before it starts watching for a leader change. Watching earlier is pointless,
+	// because an election takes at least this long.
 	slowWrite = 500 * time.Millisecond
 	// resultDelay is the grace period for an applied write to return before it is considered lost.
 	resultDelay = 100 * time.Millisecond
 )
 
-// errLeaderLost carries a Retry-After delay, so kubectl and client-go retry automatically. Like any timeout, it does
-// not guarantee that the write had no effect; fencedKV prevents it from taking effect later.
+// errLeaderLost is the error for a write that a leader change has interrupted. It carries a Retry-After delay, so
+// kubectl and client-go retry automatically. Like any timeout, it does not guarantee that the write had no effect;
+// fencedKV prevents it from taking effect later.
 var errLeaderLost = &apierrors.StatusError{ErrStatus: metav1.Status{
 	Status: metav1.StatusFailure, Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
 	Message: "the etcd leader was lost during this write: try again",
 	Details: &metav1.StatusDetails{RetryAfterSeconds: 1},
 }}
 
-// lostWritesKV fails transactions that were lost in a leader change. etcd would let them wait for 7 s.
+// lostWritesKV makes transactions that were lost in a leader change fail promptly, instead of after etcd's 7 s timeout.
 type lostWritesKV struct {
 	clientv3.KV
 	member leadership
@@ -59,7 +61,8 @@ func (l lostWritesKV) awaitLoss(ctx context.Context, changed <-chan struct{}) bo
 		return false
 	case <-changed:
 	}
-	// A linearizable read returns once this member has applied every entry that the new leader inherited.
+	// Wait, by means of a linearizable read, until this member has applied every entry that the new leader inherited. A
+	// write that is still pending after that was lost.
 	if _, err := l.Get(ctx, "health"); err != nil {
 		return false
 	}

@@ -78,8 +78,8 @@ func (s *Store) maintain(ctx context.Context) error {
 	if _, err := s.client.Compact(ctx, now.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	// Deleted pages only become free a few commits later, and a commit needs something to write. AlarmList goes through
-	// raft, so it advances the log.
+	// Force a few commits, because bbolt frees deleted pages only that much later. A commit needs something to write,
+	// so call AlarmList first, which advances the raft log.
 	for range commitsUntilFree {
 		if _, err := s.client.AlarmList(ctx); err != nil {
 			return err
@@ -113,8 +113,8 @@ func (s *Store) fullMembers() (ids []uint64) {
 	return ids
 }
 
-// shrink defragments the database if worthShrinking. It skips this while a Snapshot is open, because all requests would
-// block on the snapshot's reader.
+// shrink defragments the database if enough of it is free space. It skips this while a Snapshot is open, because all
+// requests would block on the snapshot's reader.
 func (s *Store) shrink(from int64) error {
 	db := s.member.Backend()
 	if !worthShrinking(db.Size(), db.SizeInUse(), from) || !s.snapshots.TryLock() {

@@ -23,19 +23,20 @@ const (
 var (
 	// ErrOutdated means that the member's state is stale, and must be replaced before the member rejoins its cluster.
 	ErrOutdated = errors.New("this server's etcd state is outdated")
-	// ErrStuck accompanies ErrOutdated if the member cannot be stopped, so that its directory stays in use until the
-	// process exits.
+	// ErrStuck is returned together with ErrOutdated if the member cannot be stopped. Its data directory then stays in
+	// use until the process exits.
 	ErrStuck = errors.New("etcd has halted")
 )
 
-// Outdate marks the state in dir as outdated, and returns ErrOutdated with the reason. Marked state starts only with
-// ForceNewCluster.
+// Outdate marks the state in dir as outdated, and returns ErrOutdated with the reason. etcd then starts from dir only
+// with ForceNewCluster.
 func Outdate(dir, reason string) error {
 	_ = markOutdated(dir, reason) // best effort: if the write fails, the condition is detected again
 	return outdatedBy(reason)
 }
 
-// MarkOutdated prevents later starts of the embedded member, as Outdate does. It returns nil once the mark is on disk.
+// MarkOutdated marks the embedded member's data as stale, so that later starts fail with ErrOutdated. It returns nil
+// once the mark is on disk.
 func (s *Store) MarkOutdated(reason string) error { return markOutdated(s.dir, reason) }
 
 func markOutdated(dir, reason string) error {
@@ -74,9 +75,9 @@ func readLogPosition(dir string) (logPosition, error) {
 	return position, nil
 }
 
-// lostLogHook intercepts raft's panic about a missing log entry that this member had acknowledged. That happens after a
-// rollback too recent for the witness to detect. Raft cannot continue, so the hook calls the function and then blocks
-// raft's goroutine forever.
+// lostLogHook intercepts raft's panic about a missing log entry that this member had acknowledged. That happens if the
+// data directory was rolled back to a copy too recent for the peers to notice (see witness). Raft cannot continue, so
+// the hook calls the function and then blocks raft's goroutine forever.
 type lostLogHook func()
 
 var _ zapcore.CheckWriteHook = lostLogHook(nil)
@@ -97,7 +98,8 @@ func (s *Store) Halt(reason string) {
 	}
 }
 
-// haltStuck is Halt for a member whose raft goroutine is blocked.
+// haltStuck marks the member's data as outdated and reports ErrStuck. Unlike Halt, it does not stop the member, whose
+// raft goroutine is blocked.
 func (s *Store) haltStuck() {
 	s.stuck.Store(true)
 	s.end(fmt.Errorf("%w: %w", ErrStuck, Outdate(s.dir, rolledBack)))

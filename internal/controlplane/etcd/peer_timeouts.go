@@ -16,7 +16,8 @@ import (
 const (
 	// peerTimeout is the write deadline. etcd sends three heartbeats per peerTimeout on an idle stream.
 	peerTimeout = 2 * time.Second
-	// peerRetransmits is the limit on consecutive retransmissions, which take 0.6 s on a local network.
+	// peerRetransmits is the number of consecutive TCP retransmissions after which writes fail. On a local network, it
+	// is reached after 0.6 s.
 	peerRetransmits = 2
 	// peerIdleTimeout closes idle keep-alive connections, so that peers do not reuse a dead connection after a partition.
 	peerIdleTimeout = 5 * time.Second
@@ -57,7 +58,8 @@ func (c peerConn) retransmits() (n uint8) {
 	if err != nil {
 		return 0
 	}
-	_ = raw.Control(func(fd uintptr) { // fails for a closed connection, as the write will
+	// Control fails only for a closed connection, which the caller's write then reports.
+	_ = raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			n = info.Retransmits
 		}

@@ -47,7 +47,7 @@ func (p *Peers) closeListener() {
 }
 
 // clientTLS returns the TLS configuration for connecting to peers. It verifies ServerName, the only name in the
-// certificates; gRPC would verify the address.
+// certificates; by default, gRPC would verify the dialed address.
 func (p *Peers) clientTLS() *tls.Config {
 	c := p.TLS()
 	c.InsecureSkipVerify = true // VerifyConnection verifies the peer instead
@@ -84,8 +84,8 @@ func (s *Store) stopPeers() {
 	}
 }
 
-// servePeers serves peer requests on l until stopPeers is called. Requests other than those for witnessPath block until
-// the caller has started the member and called attach.
+// servePeers serves peer requests on l until stopPeers is called. Rollback checks (witnessPath) are served immediately.
+// All other requests block until the caller has started the member and called the returned function.
 func (s *Store) servePeers(l net.Listener, log *zap.Logger) (attach func()) {
 	var peers http.Handler
 	var rpc *grpc.Server

@@ -12,8 +12,8 @@ import (
 
 // etcd marks a peer as inactive when a single message to it fails, and as active when a stream connects. After a
 // partition or an address change, an old message may time out after the streams have reconnected. The healthy peer then
-// stays inactive, and etcd rejects every membership change. Reconnecting a stream corrects that. The log is the only
-// place where etcd reports the event.
+// stays inactive, and etcd rejects every membership change. Reconnecting a stream corrects that. etcd reports an
+// inactive peer only in its log, so this file hooks into the logger.
 
 // connKey is the context key of a request's connection.
 type connKey struct{}

@@ -62,8 +62,8 @@ type State struct {
 	Revision int64
 }
 
-// Restore creates the data directory dir of an embedded member from the snapshot in file,
-// whose checksum it verifies. The state begins a new incarnation.
+// Restore creates the data directory dir of an embedded member from the snapshot in file, whose checksum it verifies.
+// The restored member gets a new cluster ID and a higher revision.
 func Restore(file, dir string, log *slog.Logger) (State, error) {
 	if err := verifyChecksum(file); err != nil {
 		return State{}, fmt.Errorf("restore etcd from %s: %w", file, err)
@@ -71,7 +71,8 @@ func Restore(file, dir string, log *slog.Logger) (State, error) {
 	return restoreDatabase(file, dir, newZapLogger(log))
 }
 
-// verifyChecksum must precede all reading of a snapshot: bbolt panics on corrupt pages.
+// verifyChecksum checks the SHA-256 at the end of a snapshot file. Call it before opening the snapshot, because bbolt
+// panics on corrupt pages.
 func verifyChecksum(file string) error {
 	f, err := os.Open(file)
 	if err != nil {

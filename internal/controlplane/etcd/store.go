@@ -20,14 +20,14 @@ type Store struct {
 	log    *slog.Logger
 	peers  *Peers       // nil unless other members may connect
 	stop   func()       // stops servePeers; nil unless other servers may connect
-	space  func() error // see CheckSpace; nil for an external cluster
+	space  func() error // checks the free disk space; nil for an external cluster
 	close  func() error
 	once   sync.Once
 	err    error
 
 	running context.Context // cancelled, with the cause, when the embedded member has stopped; nil for an external one
 	end     context.CancelCauseFunc
-	stuck   atomic.Bool // see ErrStuck
+	stuck   atomic.Bool // raft's goroutine is blocked, so the member cannot be stopped
 
 	witness     *witness
 	incarnation int64

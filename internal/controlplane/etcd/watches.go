@@ -19,7 +19,8 @@ func newWatcher(client *clientv3.Client, member *etcdserver.EtcdServer) clientv3
 	return namelessWatcher{clientv3.NewWatchFromWatchClient(watchClient{adapter.WatchServerToWatchClient(v3rpc.NewWatchServer(member))}, client)}
 }
 
-// namelessWatcher keeps the watcher from formatting context values, which other goroutines may be modifying.
+// namelessWatcher passes etcd's watcher a context whose String method returns "". Formatting the original context would
+// read its values, which other goroutines may be modifying.
 type namelessWatcher struct{ clientv3.Watcher }
 
 type namelessContext struct{ context.Context }

@@ -29,7 +29,7 @@ const (
 	witnessFile = "witness.json" // in the member directory
 	// exchangeInterval is how often a running member exchanges log indexes with its peers.
 	exchangeInterval = 10 * time.Second
-	// exchangeTimeout bounds an exchange with a member that accepts the connection.
+	// exchangeTimeout bounds one exchange of log indexes, in case a peer accepts the connection but does not respond.
 	exchangeTimeout = 5 * time.Second
 	// sampleTimeout bounds the linearizable read in durableIndex.
 	sampleTimeout = time.Second
@@ -56,7 +56,8 @@ type witness struct {
 	closed bool
 }
 
-// testimony is the message that witnesses exchange: the sender's identity and the known log index of every member.
+// testimony is the message that etcd members exchange to detect a rolled-back data directory: the sender's identity and
+// the known log index of every member.
 type testimony struct {
 	Cluster uint64 `json:"cluster"`
 	Member  uint64 `json:"member"`
@@ -71,7 +72,8 @@ func newWitness(c Config, halt func(reason string)) *witness {
 	if c.Peers == nil || c.Peers.Listener == nil {
 		return w
 	}
-	if position, err := readLogPosition(c.Dir); err == nil { // fails for a new member, or for a corrupt log, which startup reports
+	// Ignore errors: a new member has no log yet, and etcd's startup reports a corrupt one.
+	if position, err := readLogPosition(c.Dir); err == nil {
 		w.start = position
 	}
 	if data, err := os.ReadFile(filepath.Join(memberDir(c.Dir), witnessFile)); err == nil {
@@ -80,7 +82,7 @@ func newWitness(c Config, halt func(reason string)) *witness {
 	return w
 }
 
-// attach notifies the witness that the member has started.
+// attach records the started etcd member, so that rollback detection can use its current log index.
 func (w *witness) attach(member *etcdserver.EtcdServer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -95,14 +97,17 @@ func (w *witness) close() {
 	w.closed = true
 }
 
-// run exchanges testimonies while the member is ready, until ctx is cancelled.
+// run waits until the member is ready, and then periodically exchanges raft log indexes with its peers until ctx is
+// cancelled.
 func (w *witness) run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-w.member.Load().ReadyNotify():
 	}
 	for ctx.Err() == nil {
-		_ = w.exchange(ctx, nil) // ErrDuplicate matters only to the copy, which checks before it starts
+		// Ignore ErrDuplicate. This member keeps running; the one with the copied data directory detects the conflict
+		// before it starts.
+		_ = w.exchange(ctx, nil)
 		select {
 		case <-ctx.Done():
 		case <-time.After(exchangeInterval):
@@ -110,8 +115,8 @@ func (w *witness) run(ctx context.Context) {
 	}
 }
 
-// exchange sends this member's testimony to all known members and to the additional URLs, and processes the replies. It
-// returns ErrDuplicate if another process responds with this member's ID.
+// exchange sends this member's identity and known log indexes to all known members and to the additional URLs, and
+// processes the replies. It returns ErrDuplicate if another process responds with this member's ID.
 func (w *witness) exchange(ctx context.Context, more []string) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
@@ -155,8 +160,8 @@ func (w *witness) send(ctx context.Context, url string, own testimony) (other te
 	return other, err
 }
 
-// ServeHTTP handles a peer's exchange request. If the request shows that this member is outdated, the member is stopped
-// before the response is sent.
+// ServeHTTP receives a peer's known log indexes and responds with this member's. If the request shows that this member
+// is outdated, the member is stopped before the response is sent.
 func (w *witness) ServeHTTP(resp http.ResponseWriter, r *http.Request) {
 	var other testimony
 	if err := json.NewDecoder(r.Body).Decode(&other); err != nil {
@@ -167,7 +172,8 @@ func (w *witness) ServeHTTP(resp http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(resp).Encode(w.testify(r.Context())) // fails only if the other member has disconnected
 }
 
-// testify returns this member's testimony, with its current index if it has a quorum.
+// testify returns the message for peers: this member's identity and the known log index of every member. The member's
+// own index is refreshed only if it has a quorum.
 func (w *witness) testify(ctx context.Context) testimony {
 	member := w.member.Load()
 	index, durable := durableIndex(ctx, member)
@@ -191,8 +197,8 @@ func peerURLsOf(member *etcdserver.EtcdServer) (urls []string) {
 	return urls
 }
 
-// durableIndex returns an index that is on the member's disk. A member may apply entries before it has saved them, but
-// it saves them before it completes a later linearizable read.
+// durableIndex returns a raft log index that is known to be on the member's disk. Applied entries may not be saved yet,
+// so it reads the applied index and then waits for a linearizable read, which completes only after they are saved.
 func durableIndex(ctx context.Context, member *etcdserver.EtcdServer) (index uint64, ok bool) {
 	if member == nil || member.Leader() == 0 {
 		return 0, false
@@ -203,7 +209,8 @@ func durableIndex(ctx context.Context, member *etcdserver.EtcdServer) (index uin
 	return index, member.LinearizableReadNotify(ctx) == nil
 }
 
-// hear saves another member's testimony, or halts this member if its log is shorter than previously recorded.
+// hear saves the log indexes that a peer has sent. If the peer knows of a higher index for this member than the local
+// log has, the data directory was rolled back, and hear halts the member instead.
 func (w *witness) hear(other testimony) {
 	w.mu.Lock()
 	start, member, closed := w.start, w.member.Load(), w.closed

@@ -35,8 +35,8 @@ func (s Stage) String() string { return [stages]string{"stable", "trusting", "si
 // cluster was created.
 func StageOf(epoch uint) Stage { return Stage(epoch % stages) }
 
-// Maximum lengths of the cross-signed certificate chains. The etcd limit is higher, because an etcd member loads its
-// CAs only at startup.
+// Maximum lengths of the cross-signed certificate chains. Each key rotation adds one certificate. The etcd limit is
+// higher because a member loads its CAs only at startup, so it may still trust a CA from many rotations ago.
 const maxCrossed, maxEtcdCrossed = 5, 50
 
 // Keys are the keys that rotate together.
@@ -56,7 +56,7 @@ type Keyring struct {
 	Switched time.Time `json:"switched,omitzero"`
 	// RetiredTokenKeys are the IDs of all service account keys that are no longer trusted.
 	RetiredTokenKeys []string `json:"retiredTokenKeys,omitempty"`
-	// Network is the NetworkID of the cluster's first CA.
+	// Network identifies the cluster's tunnels between nodes. It is the NetworkID of the cluster's first CA.
 	Network uint32 `json:"network"`
 	// Secret encrypts the keyring in etcd. It is derived from the cluster's first CA key, and never changes.
 	Secret []byte `json:"secret"`
@@ -97,7 +97,7 @@ type Trust struct {
 	Epoch    uint   `json:"epoch"`
 	CAs      []byte `json:"cas"`      // PEM; the first is the signing CA
 	TokenKey string `json:"tokenKey"` // ID of the key that signs service account tokens
-	Network  uint32 `json:"network"`  // see Keyring.Network
+	Network  uint32 `json:"network"`  // identifies the cluster's tunnels; see NetworkID
 }
 
 // NetworkID derives the number that distinguishes a cluster's tunnels from other clusters' tunnels. All nodes must
@@ -107,7 +107,7 @@ func NetworkID(ca *x509.Certificate) uint32 {
 	return binary.BigEndian.Uint32(sum[:])
 }
 
-// TrustPath is where the API server serves its Trust.
+// TrustPath is the URL path at which the API server publishes its trusted CAs and key rotation state.
 const TrustPath = "/proa/trust"
 
 // Trust returns the public part of the keyring.

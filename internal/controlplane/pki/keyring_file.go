@@ -118,7 +118,8 @@ func KeepLaterKeyring(current, restored string) error {
 	return have.Save(restored)
 }
 
-// SignsWithRetired reports whether the cluster had retired the signing keys in dir by the given epoch.
+// SignsWithRetired reports whether the signing keys in dir are no longer trusted by a cluster whose key rotation
+// counter (Keyring.Epoch) has reached the given value.
 func SignsWithRetired(dir string, epoch uint) bool {
 	k, _ := readKeyring(dir) // without a keyring, the epoch is 0
 	return (k.Epoch+1)/stages < epoch/stages

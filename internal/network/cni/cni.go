@@ -68,8 +68,8 @@ func New(c Config) (*Network, error) {
 	return n, nil
 }
 
-// Recover detaches sandboxes from a previous run that did not survive a reboot. It runs CNI CHECK on the others and
-// logs any failure.
+// Recover handles the sandboxes that a previous run attached. It detaches those whose network namespace is gone, as
+// after a reboot. It runs CNI CHECK on the others and logs any failure.
 func (n *Network) Recover(ctx context.Context) {
 	for _, r := range n.left {
 		id := r.Runtime.ContainerID
@@ -78,7 +78,8 @@ func (n *Network) Recover(ctx context.Context) {
 				n.config.Log.Warn("A CNI plugin did not release the network of a terminated pod", "sandbox", id, "err", err)
 			}
 		} else if err := n.records.check(ctx, r); err != nil && n.attached(id) {
-			// Not a warning: portmap 1.1 reports missing rules for an IP family that the pod does not have.
+			// Log at info level, because the failure may be spurious: version 1.1 of the portmap plugin reports missing
+			// rules for an IP family that the pod does not have.
 			n.config.Log.Info("A CNI plugin reports an error in a pod's network; if the pod is unreachable, delete it so that it is recreated", "sandbox", id, "err", err)
 		}
 		if ctx.Err() != nil {

@@ -119,7 +119,8 @@ func (s records) detach(ctx context.Context, r record) error {
 		return err
 	}
 	if !r.live() {
-		r.Runtime.NetNS = "" // plugins then release only the resources outside the namespace
+		// The namespace is gone. An empty path makes the plugins release only the resources outside it.
+		r.Runtime.NetNS = ""
 	}
 	if err := s.plugins(r.PluginDirs).DelNetworkList(ctx, list, &r.Runtime); err != nil {
 		return fmt.Errorf("CNI network %s: %w", list.Name, err)

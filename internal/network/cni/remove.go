@@ -9,7 +9,8 @@ import (
 
 // Attached returns the number of sandboxes recorded in stateDir whose network namespace still exists.
 func Attached(stateDir string) (sandboxes int) {
-	all, _ := records{stateDir}.all() // New logs unreadable records
+	// Ignore unreadable records; cni.New logs them.
+	all, _ := records{stateDir}.all()
 	for _, r := range all {
 		if r.live() {
 			sandboxes++

@@ -67,7 +67,7 @@ func (c *answerCache) put(k cacheKey, m *dns.Msg, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, have := c.entries[k]; !have && len(c.entries) >= maxCached {
-		for other := range c.entries { // the map's order is random
+		for other := range c.entries { // evict an arbitrary entry
 			delete(c.entries, other)
 			break
 		}

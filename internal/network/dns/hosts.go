@@ -47,7 +47,7 @@ func (z *Zone) hosts(n name, s *v1.Service) []host {
 	return all
 }
 
-// selects returns the ports that match the port name and protocol in the query name.
+// selects filters ports by the port name and protocol in n. An empty name or protocol matches all ports.
 func (n name) selects(ports []hostPort) []hostPort {
 	return slices.DeleteFunc(ports, func(p hostPort) bool {
 		return n.port != "" && p.name != n.port || n.proto != "" && p.proto != n.proto
@@ -128,8 +128,8 @@ func (z *Zone) hostRecords(name string, addrs []netip.Addr) (records []dns.RR) {
 	return records
 }
 
-// ports answers an SRV query, without duplicates: an endpoint may be in several slices. As with CoreDNS, a weight of 100
-// is divided among all pairs of an address and a port.
+// ports answers an SRV query. It removes duplicates, which occur if an endpoint is in several EndpointSlices. As in
+// CoreDNS, each record's weight is 100 divided by the number of (address, port) pairs.
 func (z *Zone) ports(q dns.Question, hosts []host) (a Answer) {
 	pairs := 0
 	for _, h := range hosts {

@@ -11,7 +11,7 @@ type kind int
 
 const (
 	unknownName      kind = iota
-	emptyNonTerminal      // svc, pod, dns: exist without records (RFC 8020)
+	emptyNonTerminal      // svc, pod or dns: a name that exists but has no records (RFC 8020)
 	versionName           // dns-version
 	serverName            // ns.dns
 	namespaceName         // NS.svc, NS.pod

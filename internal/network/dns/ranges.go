@@ -5,7 +5,7 @@ import "net/netip"
 // SetClusterRanges replaces Config.ClusterRanges.
 func (s *Server) SetClusterRanges(ranges []netip.Prefix) { s.ranges.Store(&ranges) }
 
-// current returns the zone and the allowed clients with the latest ranges.
+// current returns the DNS zone and the client access list, updated with the CIDRs from SetClusterRanges.
 func (s *Server) current() (*Zone, clients) {
 	ranges := s.ranges.Load()
 	if ranges == nil {

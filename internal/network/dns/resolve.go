@@ -9,7 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// specification is the version of the DNS specification that dns-version returns.
+// specification is the version of the Kubernetes DNS specification, as served in the dns-version TXT record.
 const specification = "1.1.0"
 
 // versionTTL is the TTL of the dns-version record, in seconds.
@@ -127,7 +127,7 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 	}
 	hosts := z.hosts(n, s)
 	if len(hosts) == 0 {
-		// The specification also requires NXDOMAIN for a headless Service without ready endpoints.
+		// The Kubernetes DNS specification requires NXDOMAIN for a headless Service without ready endpoints.
 		return Answer{Rcode: dns.RcodeNameError}
 	}
 	if q.Qtype == dns.TypeSRV {

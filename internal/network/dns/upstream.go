@@ -15,7 +15,7 @@ const resolvConfPeriod = 2 * time.Second
 
 // upstreams are the resolvers in the node's resolv.conf.
 type upstreams struct {
-	path     string       // resolv.conf; loopback servers are queried too
+	path     string       // path of resolv.conf; its loopback nameservers are used too
 	excluded []netip.Addr // this server's own addresses, skipped to avoid forwarding loops
 
 	mu      sync.Mutex

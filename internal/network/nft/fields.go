@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Registers hold four bytes each, and a concatenation uses consecutive ones. Each group of four also aliases one
-// 16-byte register (nf_tables.h).
+// firstRegister is the first of the kernel's 4-byte nftables registers (nf_tables.h). Concatenated fields are loaded
+// into consecutive registers. Each group of four also aliases one 16-byte register.
 const firstRegister = unix.NFT_REG32_00
 
 // Family holds the parameters that differ between IPv4 and IPv6.

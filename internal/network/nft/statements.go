@@ -103,8 +103,8 @@ func ToThisNode() Statement {
 	return Statement{"fib daddr type local", addressType(&expr.Fib{Register: firstRegister, FlagDADDR: true, ResultADDRTYPE: true})}
 }
 
-// ToReachableNode is like ToThisNode but excludes the IPv6 loopback address. The kernel drops replies to ::1 that come
-// from another host, so connections to it must stay local.
+// ToReachableNode is like ToThisNode but excludes the IPv6 loopback address. Connections to ::1 must not be DNATed to a
+// pod, because the kernel would drop the replies as coming from another host.
 func (f *Family) ToReachableNode() Statement {
 	here := ToThisNode()
 	if f == IPv4 {

@@ -127,7 +127,8 @@ func (c *Change) element(set, id string, e *Element) {
 	c.Elements[set][id] = e
 }
 
-// id is unique within a set. It includes the End flag because one range may start where another ends.
+// id returns a key that identifies the element within its set. The key includes the End flag because one range may
+// start where another ends.
 func (e Element) id() string {
 	if e.End {
 		return e.Key + "]"
@@ -277,7 +278,7 @@ var hookNames = map[nftables.ChainHook]string{
 	*nftables.ChainHookOutput: "output", *nftables.ChainHookPostrouting: "postrouting",
 }
 
-// String joins the statements' texts.
+// String returns the rule in the syntax of nft(8).
 func (r Rule) String() string {
 	texts := make([]string, len(r))
 	for i, s := range r {

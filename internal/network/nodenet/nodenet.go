@@ -1,7 +1,8 @@
 // Package nodenet assembles a node's network: the packet filter, the pod network, the service proxy, DNS, NetworkPolicies
 // and the routes to other nodes. It keeps them consistent when the cluster's address ranges change.
 //
-// The startup order is Open, Start, StartServices, StartPolicies, StartPeers. A runtime without a node needs only Open.
+// The startup order is Open, Start, StartServices, StartPolicies, StartPeers. A container runtime that runs without a
+// Kubernetes node needs only Open.
 package nodenet
 
 import (
@@ -38,7 +39,7 @@ type Config struct {
 	CNI           config.CNI
 	BuiltInIPAM   bool     // the built-in network, not a CNI plugin, assigns pod addresses
 	Agent         bool     // the control plane is on other hosts
-	NodePorts     []uint16 // see podnet.Config
+	NodePorts     []uint16 // TCP ports of the API server and the kubelet, to open in host firewalls
 	ReservedPorts []uint16 // host TCP ports that no Service or pod may take over
 	// HostAddrs returns the current addresses of this host and of the control plane.
 	HostAddrs func(context.Context) podnet.MachineAddrs

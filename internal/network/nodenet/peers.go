@@ -82,7 +82,7 @@ func (n *Network) followRanges(ctx context.Context, components *errgroup.Group, 
 	return follower.Watch(shared)
 }
 
-// AddedRanges returns the added pod ranges that this node knows so far.
+// AddedRanges returns the pod CIDRs that were added after the cluster's creation, as far as this node has seen them.
 func (n *Network) AddedRanges() []netip.Prefix {
 	if follower := n.ranges.Load(); follower != nil {
 		return follower.Ranges().Added

@@ -21,10 +21,11 @@ import (
 // ServicesConfig configures the service proxy, DNS and NetworkPolicies.
 type ServicesConfig struct {
 	Domain, ResolvConf string
-	ServerPort         string               // port of the remote API server; only for an agent
-	Localhost          *localhost.Forwarder // nil disables localhost ports
+	ServerPort         string               // API server port; used only if the control plane is on other hosts
+	Localhost          *localhost.Forwarder // serves LoadBalancer ports on localhost; may be nil
 	ServeStatus        bool                 // whether to serve kube-proxy's status endpoints
-	// Policies is false for an external runtime, whose CNI plugins own the pod network and its policies.
+	// Policies enables the NetworkPolicy controller. It is false with an external container runtime, whose CNI plugins
+	// own the pod network and its policies.
 	Policies bool
 }
 
@@ -56,7 +57,8 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 	return n.makePolicies(ctx, clients, components)
 }
 
-// remoteAPIServers returns the address by which an agent reaches the control plane, if it can be resolved now.
+// remoteAPIServers returns the address at which this worker node reaches the control plane. It returns nil on a control
+// plane node, or if the address cannot be resolved now.
 func (n *Network) remoteAPIServers(ctx context.Context, serverPort string) []netip.AddrPort {
 	if !n.cfg.Agent {
 		return nil
@@ -79,7 +81,8 @@ func (n *Network) externalEtcd(ctx context.Context) []netip.AddrPort {
 
 func (n *Network) makePolicies(ctx context.Context, clients *kubeclient.Set, components *errgroup.Group) (err error) {
 	pods := informer.Pods(clients.Informers).Informer()
-	if n.cfg.Agent { // an agent's shared informer has only this node's pods
+	// Policies need all pods, but a worker node's shared informer has only its own.
+	if n.cfg.Agent {
 		pods = policy.NewPodInformer(clients.Services)
 	}
 	informers := n.cfg.SafeMode.Informers(ctx, safemode.NetworkPolicy, clients.Informers)

@@ -20,7 +20,8 @@ const (
 	settleDelay = 100 * time.Millisecond
 	// retryDelay is the initial backoff after the kernel rejects a repair.
 	retryDelay = time.Second
-	// checkPeriod is the interval of a full resync, needed because the kernel sends no notifications for ip_tables.
+	// checkPeriod is the interval of a full resync, needed because the kernel sends no notifications for changes to
+	// legacy iptables rules.
 	checkPeriod = 30 * time.Second
 )
 
@@ -198,7 +199,7 @@ func (f *Filter) Problem() error {
 // Sync performs one iteration of Run's reconciliation.
 func (f *Filter) Sync() error { return errors.Join(f.repair(f.missing()), f.openFirewalls()) }
 
-// collect merges further notifications into changed for the given duration.
+// collect receives notifications for the given duration, and adds the tables that they name to the changed map.
 func collect(changes <-chan tableSet, changed map[nft.TableID]bool, within time.Duration) {
 	for end := time.After(within); ; {
 		select {

@@ -68,7 +68,7 @@ func (d firewalld) open(peers []netip.Addr) error {
 	return errors.Join(d.moveLinks("", "zone.addInterface"), d.setPeers(peers))
 }
 
-// close undoes open.
+// close removes the cluster's interfaces and peer rules from firewalld.
 func (d firewalld) close() error {
 	return errors.Join(d.moveLinks(trustedZone, "zone.removeInterface"), d.setPeers(nil))
 }
@@ -107,8 +107,8 @@ func (d firewalld) setPeers(peers []netip.Addr) error {
 }
 
 func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
-	// Rich rules cannot have comments, so the priority identifies the cluster. It is positive so that the
-	// administrator's rules take precedence.
+	// firewalld's rich rules cannot have comments, so a priority derived from the cluster ID marks the rules as ours.
+	// The priority is positive so that the administrator's rules take precedence.
 	prefix := fmt.Sprintf(`rule priority="%d" `, 10000+crc32.ChecksumIEEE([]byte(d.clusterID))%20000)
 	suffix := fmt.Sprintf(` port port="%d-%d" protocol="udp" accept`, nft.VXLANPort, nft.WireGuardPort)
 	missing := map[string]bool{}

@@ -23,7 +23,8 @@ type ruleset struct {
 	rules  map[*nftables.Chain][]*nftables.Rule // loaded lazily
 }
 
-// readRuleset lists the foreign chains. It skips IPv6 tables unless ipv6 is set, since pods may have no IPv6 addresses.
+// readRuleset lists the chains of the tables that proa did not create. It skips IPv6 tables unless ipv6 is set, since
+// pods may have no IPv6 addresses.
 func readRuleset(conn *nftables.Conn, ipv6 bool) (*ruleset, error) {
 	all, err := conn.ListChains()
 	if err != nil {
@@ -132,8 +133,8 @@ func isMarked(r *nftables.Rule, want string) bool {
 	})
 }
 
-// openFirewalls inserts an accept rule for pod and Service packets at the top of every foreign chain that can drop
-// packets. Chains that already have the rule are skipped.
+// openFirewalls inserts an accept rule for pod and Service packets at the top of every base chain of another firewall
+// that can drop packets. Chains that already have the rule are skipped.
 func (f *Filter) openFirewalls() error {
 	owned, err := f.insertAcceptRules()
 	for table := range owned {
@@ -176,7 +177,8 @@ func (f *Filter) insertAcceptRules() (owned tableSet, err error) {
 
 // ownedTables returns the tables that have the NFT_TABLE_F_OWNER flag. It ignores listing errors.
 func ownedTables(conn *nftables.Conn) tableSet {
-	// The library does not convert the flags from network byte order.
+	// NFT_TABLE_F_OWNER is 2. Encode it in network byte order, because the nftables library does not convert
+	// Table.Flags.
 	owner := binary.NativeEndian.Uint32([]byte{0, 0, 0, 2})
 	owned := tableSet{}
 	tables, _ := conn.ListTables()

@@ -42,7 +42,8 @@ func (tx *transaction) install(t *nft.Table) {
 	tx.update(t.All(), nft.NewChange(t.ID))
 }
 
-// update adds objects before anything references them, and deletes objects only after their references are gone.
+// update queues the messages for an incremental change of a table. It adds objects before anything references them, and
+// deletes objects only after their references are gone.
 func (tx *transaction) update(added, removed *nft.Change) {
 	table := kernelTable(added.Table)
 	sets := map[string]*nftables.Set{}

@@ -32,7 +32,7 @@ func (r Ranges) Add(p netip.Prefix) (Ranges, error) {
 	return r, nil
 }
 
-// unusable are the blocks whose addresses are not routed as unicast.
+// unusable lists the CIDRs that cannot hold pod addresses because they are not routed as unicast.
 var unusable = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("169.254.0.0/16"), netip.MustParsePrefix("224.0.0.0/3"),
 	netip.MustParsePrefix("::/8"), netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("ff00::/8"),

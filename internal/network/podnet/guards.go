@@ -10,15 +10,17 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// guardChains drop packets with forged addresses. NetworkPolicies and the DNS server identify a pod by its source
-// address, and route_localnet on our links would otherwise expose the node's loopback addresses.
+// guardChains returns the chains that drop packets with forged or loopback addresses. Forged sources would mislead
+// NetworkPolicies and the DNS server, which identify a pod by its address. Loopback destinations would reach the node's
+// localhost ports, because our links enable route_localnet.
 func guardChains(c Config, s Subnet) []nft.Chain {
 	f, drop := s.family(), nft.Drop.Do()
 	saddr, daddr := f.Saddr(), f.Daddr()
 	pods, plain, encrypted := nft.FromLinks(linkPrefix(c.ClusterID)), tunnelName(c.ClusterID), wireguardName(c.ClusterID)
 	raw := []nft.Rule{
 		{pods, daddr.In(f.Loopback), drop},
-		// This also drops link-local source addresses, which no NetworkPolicy selects.
+		// Drop pod packets with a source outside the cluster CIDRs. That includes link-local addresses, which would
+		// bypass NetworkPolicies.
 		slices.Concat(nft.Rule{pods}, s.outsideCluster(saddr), nft.Rule{drop}),
 		{pods, nft.NoReversePath(), drop},
 	}
@@ -29,8 +31,8 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 	if c.ForeignPods {
 		return chains
 	}
-	// Drop packets from the host's other networks that spoof a pod address. Both tunnels are exempt from the reverse
-	// path check, because a peer may send over one tunnel while we route to it over the other.
+	// Drop packets from the host's other networks that spoof a pod address. The VXLAN and WireGuard links are exempt
+	// from the reverse path check, because a peer may send over one tunnel while we route to it over the other.
 	impostors := append([]nft.Rule{
 		{nft.Established(), nft.Accept.Do()},
 		{nft.FromLinks(plain), nft.Accept.Do()},
@@ -39,7 +41,7 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 	return append(chains, base("impostors", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle, impostors...))
 }
 
-// Sets of the tunnel's table.
+// Names of the nftables sets that filter tunnel traffic between nodes.
 const (
 	tunnelPeers    = nft.TunnelPeers   // host addresses of other nodes
 	plaintextPeers = "plaintext_peers" // peers that may send unencrypted VXLAN

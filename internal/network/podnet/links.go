@@ -29,7 +29,7 @@ func isOwnLink(clusterID, link string) bool {
 	return link == nodeLinkName(clusterID) || link == tunnelName(clusterID) || link == wireguardName(clusterID) || strings.HasPrefix(link, linkPrefix(clusterID))
 }
 
-// hardwareAddr returns the MAC address for the link end that has the IP address a.
+// hardwareAddr returns the MAC address of the interface that has the given IP address.
 //
 // Every link is created with an explicit MAC address. Otherwise udev assigns a new one shortly after the link appears
 // (MACAddressPolicy=persistent in systemd.link(5)), which would invalidate our neighbor entries.
@@ -85,7 +85,8 @@ func addSubnet(link netlink.Link, s Subnet) error {
 			continue
 		}
 		route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r), Scope: netlink.SCOPE_LINK, Src: s.node().AsSlice()}
-		// Unlike RouteReplace, this keeps a foreign route to the same range, ordered after ours.
+		// Use RouteAddEcmp, not RouteReplace, so that another program's route to the same range is kept, ordered after
+		// ours.
 		if err := netlink.RouteAddEcmp(route); err != nil && !errors.Is(err, syscall.EEXIST) {
 			return fmt.Errorf("route %s to %s: %w", r, name, err)
 		}
@@ -122,13 +123,14 @@ func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
 		}
 	}
 	if !slices.ContainsFunc(own, netip.Addr.Is4) {
-		return nil // route_localnet is unsafe without our IPv4 filter rules
+		// Without IPv4, leave route_localnet off: the IPv4 filter rules that make it safe are not installed.
+		return nil
 	}
 	return routeLoopbackClients(link.Attrs().Name)
 }
 
-// address returns the netlink address for a. It is known to be unique, so IPv6 duplicate address detection is disabled
-// and it is usable immediately.
+// address converts an IP address to a netlink.Addr. Our addresses are unique, so it disables IPv6 duplicate address
+// detection, which would delay their use.
 func address(a netip.Addr) *netlink.Addr {
 	addr := &netlink.Addr{IPNet: hostNet(a)}
 	if a.Is6() {

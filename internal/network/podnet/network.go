@@ -117,8 +117,8 @@ func (a attachment) addrIn(f *nft.Family) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// New creates the node link, the routes and the rules, and takes over the sandboxes that an
-// earlier run attached.
+// New creates the bridge that holds the node's addresses, installs the routes and nftables rules, and takes over the
+// sandboxes that an earlier run attached.
 func New(config Config) (*Network, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -163,7 +163,8 @@ func New(config Config) (*Network, error) {
 	if err := config.Filter.Apply(tables...); err != nil {
 		return nil, fmt.Errorf("add packet rules: %w", err)
 	}
-	return n, raiseConntrackLimits(conntrackSettings) // applying the rules has loaded the conntrack module
+	// The conntrack sysctls exist now, because applying the rules has loaded the kernel module.
+	return n, raiseConntrackLimits(conntrackSettings)
 }
 
 // NodeAddrs returns the node's own addresses, the first one of each of its pod ranges.
@@ -231,7 +232,7 @@ func (n *Network) Detach(_ context.Context, sandboxID string) error {
 	return n.release(sandboxID)
 }
 
-// Status returns an error if the node link is missing.
+// Status returns an error if the bridge that holds the node's addresses is missing.
 func (n *Network) Status(context.Context) error {
 	if !linkExists(nodeLinkName(n.config.ClusterID)) {
 		return fmt.Errorf("link %s is gone; run `proa restart` to create it again", nodeLinkName(n.config.ClusterID))
@@ -281,8 +282,8 @@ func (n *Network) release(sandboxID string) error {
 	if err := n.setHostPorts(a, false); err != nil {
 		return fmt.Errorf("host ports of sandbox %s: %w", shortID(sandboxID), err)
 	}
-	// The kernel deletes the link with its namespace, asynchronously and 100 times more cheaply than an explicit
-	// delete. The route must be removed now, because the address may be reused.
+	// Do not delete the veth: the kernel removes it asynchronously with the pod's network namespace, which is 100 times
+	// cheaper. Remove the route now, because the address may be reused before then.
 	if err := deletePodRoutes(a); err != nil {
 		return fmt.Errorf("remove route of sandbox %s: %w", shortID(sandboxID), err)
 	}

@@ -23,7 +23,8 @@ type claims struct {
 }
 
 // peers validates the nodes and returns the accepted peers and the rejection reasons, keyed by node name. If two nodes
-// claim the same pod CIDR or WireGuard key, the current holder wins; otherwise the older Node wins.
+// claim the same pod CIDR or WireGuard key, a node that was already accepted with the same values wins; otherwise the
+// older Node wins.
 func (c claims) peers(nodes []*v1.Node) (accepted map[string]Peer, rejected map[string]error) {
 	accepted, rejected = map[string]Peer{}, map[string]error{}
 	var candidates []*v1.Node

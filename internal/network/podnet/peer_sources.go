@@ -20,7 +20,7 @@ const (
 	controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 )
 
-// sources are additional source addresses of a peer's packets. Unused elements are invalid.
+// sources holds the additional IP addresses from which a peer sends tunnel packets. Unused elements are zero.
 type sources [maxSources + 1]netip.Addr
 
 // senders returns all addresses that the peer's packets may come from.
@@ -28,8 +28,8 @@ func (p Peer) senders() []netip.Addr {
 	return slices.DeleteFunc(append(p.sources[:], p.Machine), func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// sourcesOf returns the valid addresses in a node's SourcesAnnotation. For a server it adds the control plane's
-// address, because older releases do not set the annotation.
+// sourcesOf returns the valid addresses in a node's SourcesAnnotation. For a control plane node it adds the control
+// plane's address, because older releases do not set the annotation.
 func (c claims) sourcesOf(n *v1.Node) (s sources) {
 	texts := strings.SplitN(n.Annotations[SourcesAnnotation], ",", maxSources+1)
 	for i, text := range texts[:min(len(texts), maxSources)] {

@@ -36,11 +36,11 @@ const (
 // addressPeriod is the interval for checking whether this host's or the server's address has changed.
 const addressPeriod = 10 * time.Second
 
-// restForEach is the pause after each sync, per node in the cluster, and is about ten times the cost of the sync.
-// Without the pause, thousands of joining nodes would keep a CPU busy.
+// restForEach, multiplied by the number of nodes, is the pause after each tunnel sync. That is about ten times as long
+// as the sync takes. Without the pause, thousands of joining nodes would keep a CPU busy.
 const restForEach = 50 * time.Microsecond
 
-// MachineAddrs are the addresses at which hosts reach each other. Either may be invalid.
+// MachineAddrs are the addresses at which hosts reach each other. An unknown address is the zero value.
 type MachineAddrs struct {
 	Own    netip.Addr // address of this host
 	Server netip.Addr // address of the control plane, if it runs on another host
@@ -104,7 +104,7 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 	return p, nil
 }
 
-// SetRanges replaces PeersConfig.Cluster.
+// SetRanges updates the cluster CIDRs against which peers are validated, and triggers a sync.
 func (p *Peers) SetRanges(r Ranges) {
 	p.ranges.Store(&r)
 	p.notify()
@@ -177,7 +177,8 @@ func (p *Peers) followPodCIDRs() {
 	}
 	for i, old := range p.PodCIDRs {
 		if now[i].Addr() != old.Addr() || now[i].Bits() > old.Bits() {
-			return // not an enlargement: another client has recreated the Node
+			// Ignore a CIDR that has moved or shrunk, which means that the Node was recreated.
+			return
 		}
 	}
 	if err := p.Grow(now); err != nil {

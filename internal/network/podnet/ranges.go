@@ -63,7 +63,7 @@ func valid(ranges ...netip.Prefix) []netip.Prefix {
 	return slices.DeleteFunc(ranges, func(p netip.Prefix) bool { return !p.IsValid() })
 }
 
-// InFamily returns the range in the same IP family as a, or the zero value if there is none.
+// InFamily returns the range in the IP family of the given address, or the zero value if there is none.
 func InFamily(ranges []netip.Prefix, a netip.Addr) netip.Prefix {
 	if i := slices.IndexFunc(ranges, func(p netip.Prefix) bool { return p.Addr().Is4() == a.Is4() }); i >= 0 {
 		return ranges[i]

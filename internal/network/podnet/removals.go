@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// everyLink is the link index that means all links: a host-wide setting changed, or notifications were lost.
+// everyLink is a special link index that stands for all links. It is reported when a host-wide setting has changed or
+// notifications were lost.
 const everyLink = -1
 
 // routeHeader and settingHeader are the sizes of struct rtmsg and struct netconfmsg. settingLink is NETCONFA_IFINDEX.

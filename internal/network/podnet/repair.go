@@ -53,7 +53,8 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 	}
 }
 
-// repair restores the node link and missing pod routes, and returns how many pods' routes it restored.
+// repair restores the bridge that holds the node's addresses, and any missing pod routes. It returns how many pods'
+// routes it restored.
 func (n *Network) repair() (restored int, err error) {
 	if err := addNodeLink(n.current()); err != nil {
 		return 0, err
@@ -102,8 +103,8 @@ func (n *Network) podsWithoutRoute() (ids []string, err error) {
 	return ids, nil
 }
 
-// restoreRoutes restores a pod's routes. It returns false if the pod or its link is gone, or if the pod was just being
-// attached.
+// restoreRoutes restores a pod's routes. It returns false if the pod or its link is gone, or if no route was missing
+// after all because a concurrent Attach has added it.
 func (n *Network) restoreRoutes(sandboxID string) (bool, error) {
 	defer n.lock(sandboxID)()
 	n.mu.Lock()

@@ -40,7 +40,8 @@ func addRoutingRule(to netip.Prefix) error {
 	return nil
 }
 
-// removeRoutingRules removes the rules for the ranges that are routed to the node link, which must still exist.
+// removeRoutingRules removes the rules for the CIDRs that are routed to the named link. It must be called before that
+// link is deleted.
 func removeRoutingRules(nodeLink string) error {
 	link, err := netlink.LinkByName(nodeLink)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
@@ -61,7 +62,8 @@ func removeRoutingRules(nodeLink string) error {
 	return nil
 }
 
-// Problem reports foreign routes that divert cluster traffic, with the remedy. The rest of the cluster keeps working.
+// Problem returns an error, with a suggested fix, if routes of other software divert traffic for the cluster's CIDRs.
+// The rest of the cluster keeps working despite such an error.
 func (n *Network) Problem() error {
 	used, err := routes(n.config.hasIPv6())
 	if err != nil {

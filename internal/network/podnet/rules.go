@@ -89,8 +89,8 @@ func natChains(c Config, s Subnet) []nft.Chain {
 	}
 }
 
-// clampChains lower the segment size of pods' TCP connections to the MTU of the routes in both directions. Many networks
-// drop larger packets without the ICMP error that path MTU discovery needs.
+// clampChains returns the chains that clamp the MSS of pods' TCP connections to the MTU of the routes in both
+// directions. Many networks drop larger packets without the ICMP error that path MTU discovery needs.
 func clampChains(s Subnet) []nft.Chain {
 	f := s.family()
 	var rules []nft.Rule
@@ -100,8 +100,8 @@ func clampChains(s Subnet) []nft.Chain {
 	return []nft.Chain{base("clamp_mss", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityMangle, rules...)}
 }
 
-// acceptChains mark the packets that the host's other firewalls must accept. All pod traffic is marked, except that
-// traffic to the node itself is marked only for replies, Services and control plane ports.
+// acceptChains returns the chains that mark the packets that the host's other firewalls must accept. All pod traffic is
+// marked, except that traffic to the node itself is marked only for replies, Services and control plane ports.
 func acceptChains(c Config, s Subnet) []nft.Chain {
 	f := s.family()
 	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
@@ -119,11 +119,12 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 	}
 }
 
-// rejectChains reject packets to unassigned cluster addresses, which are routed to the node link.
+// rejectChains returns the chains that reject packets to unassigned cluster addresses. Such packets are recognized by
+// their output interface, the empty bridge that addNodeLink creates.
 func rejectChains(c Config, s Subnet) (chains []nft.Chain) {
 	f, unused := s.family(), nft.ToLink(nodeLinkName(c.ClusterID))
-	// Accept DNATed packets first. In the output hook they still show the node link as their output interface, and
-	// would be rejected below.
+	// Accept DNATed packets first. In the output hook they still have the output interface of their original
+	// destination, so the rules below would reject them.
 	rules := []nft.Rule{{nft.DestinationTranslated(), nft.Accept.Do()}}
 	if s.Service.IsValid() { // reject Service IPs and ports that no Service uses
 		rules = append(rules, nft.Rule{unused, f.Daddr().In(s.Service), f.Reject(nft.PortUnreachable)})

@@ -98,7 +98,8 @@ func (t *Tunnel) Sync(peers []Peer) error {
 	if t.peers = peers; len(peers) == 0 {
 		return t.close()
 	}
-	// The rules must be installed before the link exists, and must track which peers encrypt.
+	// Update the filter rules first: they must be in place before the link exists, and they depend on which peers use
+	// WireGuard.
 	if err := t.guard(peers); err != nil {
 		return fmt.Errorf("filter packets of other nodes: %w", err)
 	}
@@ -124,7 +125,8 @@ func (t *Tunnel) syncPlaintext(peers []Peer) error {
 	}
 	t.applied = nil
 	err := t.apply(peers)
-	if errors.Is(err, syscall.EAFNOSUPPORT) { // the existing link uses the other underlay IP family
+	// The link was created for host addresses of the other IP family; recreate it.
+	if errors.Is(err, syscall.EAFNOSUPPORT) {
 		err = errors.Join(removeLink(t.name), t.apply(peers))
 	}
 	if err == nil {
@@ -138,7 +140,8 @@ func (t *Tunnel) forget(links map[int]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.peers) == 0 {
-		return // fast path: every pod deletion triggers this call, and there are no tunnel links
+		// Without peers there are no tunnel links. Skip the lookups, because every pod deletion triggers this call.
+		return
 	}
 	for _, name := range []string{t.name, t.wireguard.name} {
 		if link, err := netlink.LinkByName(name); err == nil && (links[link.Attrs().Index] || links[everyLink]) {

@@ -23,9 +23,11 @@ const (
 	wireguardPort = nft.WireGuardPort
 	// wireguardOverhead is WireGuard's header overhead in excess of VXLAN's.
 	wireguardOverhead = 10
-	// wireguardMetric takes precedence over the default IPv6 route metric of 1024.
+	// wireguardMetric is the metric of WireGuard routes. It is below the IPv6 default of 1024, so that they win over
+	// the VXLAN routes.
 	wireguardMetric = 512
-	// keepalive keeps NAT mappings between the hosts open, and triggers the handshake before any pod traffic.
+	// keepalive is WireGuard's persistent keepalive interval. Keepalives hold NAT mappings between the hosts open, and
+	// trigger the handshake before any pod traffic.
 	keepalive = 25 * time.Second
 	// sessionTimeout is the handshake age at which a session is considered dead. WireGuard expires sessions after 3
 	// minutes.

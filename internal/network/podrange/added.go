@@ -17,7 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// Published returns r with r.Added read from the ServiceCIDR's annotation. Invalid entries are ignored.
+// Published returns a copy of r whose Added field holds the additional pod CIDRs listed in the ServiceCIDR's
+// annotation. Invalid entries are ignored.
 func Published(r podnet.Ranges, record *networkingv1.ServiceCIDR) podnet.Ranges {
 	r.Added = nil
 	for text := range strings.SplitSeq(record.Annotations[noderange.AddedAnnotation], ",") {

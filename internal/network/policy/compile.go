@@ -161,7 +161,9 @@ func (c *compiler) allow(d direction, r rule) (rules []nft.Rule, err error) {
 	if err != nil || len(peers) == 0 {
 		return nil, err
 	}
-	destination := everyPod // for egress, the peer match restricts the destination
+	// Named ports are resolved against the destination pods. For egress that can be all pods, because the peer match
+	// already restricts the destination.
+	destination := everyPod
 	if d == ingress {
 		destination = c.selects
 	}
@@ -193,7 +195,7 @@ func (c *compiler) checkLimits() error {
 	return nil
 }
 
-// peers returns at most two matches: one for all ipBlocks, and one for all selectors.
+// peers compiles a rule's peers to at most two nftables matches: one for all ipBlocks, and one for all selectors.
 func (c *compiler) peers(d direction, peers []networking.NetworkPolicyPeer) (matches []nft.Rule, err error) {
 	if len(peers) == 0 {
 		return []nft.Rule{nil}, nil

@@ -92,9 +92,9 @@ func watch[T metav1.Object](p *Controller, informer cache.SharedIndexInformer, s
 	return err
 }
 
-// setPod updates a pod in the model. Local pods take their addresses from their attachments, because the API lags
-// behind and may list an address that has been reassigned. An attached pod stays in the model until it is detached,
-// even after its deletion.
+// setPod updates a pod in the model. For a local pod it uses the addresses that were passed to Attach, because the API
+// lags behind and may list an address that has been reassigned. An attached pod stays in the model until it is
+// detached, even after its deletion.
 func (p *Controller) setPod(o *v1.Pod, exists bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +134,8 @@ func (p *Controller) setNamespace(o *v1.Namespace, exists bool) {
 	}
 }
 
-// setPolicy compiles before it takes the lock, so that a large policy does not delay the start of pods.
+// setPolicy adds, updates or removes a NetworkPolicy. It compiles the policy before taking the lock, so that a large
+// policy does not delay the start of pods.
 func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
 	compiled := make([]*policy, len(p.models))
 	var failure error
@@ -247,7 +248,7 @@ func (p *Controller) attach(a Attachment) {
 	p.setModels(id, &pod)
 }
 
-// Detach must be called before the network of a sandbox is removed.
+// Detach stops enforcing policies for a sandbox. It must be called before the sandbox's network is removed.
 func (p *Controller) Detach(sandbox string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 
 // Pod holds the pod fields that policies depend on. Pods that use hostNetwork are not represented.
 type Pod struct {
-	ID        string // see idOf
+	ID        string // namespace/name/UID; see idOf
 	Namespace string
 	Name      string
 	Labels    map[string]string

@@ -17,8 +17,8 @@ type Resolver struct {
 	Namespace string
 	Labels    map[string]string
 	Addr      netip.Addr
-	// Port is the port that the server listens on, which queries have after the Service's DNAT. Zero means 53. Policies
-	// always select the server by port 53.
+	// Port is the port that the server listens on, and to which the DNS Service's DNAT sends queries. Zero means 53.
+	// NetworkPolicies refer to the server by port 53 regardless.
 	Port uint16
 }
 
@@ -32,7 +32,8 @@ func (r Resolver) Peer() Peer {
 	return Peer{Pod: pod, Namespace: labels.Set{v1.LabelMetadataName: r.Namespace}, Addr: r.Addr}
 }
 
-// resolverRules accept DNS queries if the policy's egress rules allow them.
+// resolverRules returns the nftables rules that accept queries to the node's DNS server, if the policy's egress rules
+// allow them.
 func (c *compiler) resolverRules(r Resolver) (rules []nft.Rule) {
 	if !r.Addr.IsValid() || !c.family.Has(r.Addr) {
 		return nil

@@ -18,11 +18,11 @@ import (
 type FrontendKind string
 
 const (
-	// OneAddress is a cluster IP, an external IP or a load balancer's IP.
+	// OneAddress matches a cluster IP, an external IP or a load balancer's IP.
 	OneAddress FrontendKind = ""
-	// NodePort is every address of this node.
+	// NodePort matches every address of this node.
 	NodePort FrontendKind = "node"
-	// LoadBalancerPort is every address of this node except loopback, which package localhost serves.
+	// LoadBalancerPort matches every address of this node except loopback, which package localhost serves.
 	LoadBalancerPort FrontendKind = "balancer"
 )
 
@@ -310,9 +310,9 @@ func usesNodeAddresses(s *v1.Service) bool {
 	return c != nil && c.Message == strings.Join(loadBalancerIPs(s), ", ")
 }
 
-// cannotVerify reports whether the address is neither local nor in a pod CIDR. A node can claim any such address in its
-// status, so packets to it must not be DNATed; otherwise one node could hijack traffic meant for the address's real
-// owner.
+// cannotVerify reports whether a load balancer address is neither this node's nor in a pod CIDR. The proxy does not
+// DNAT such an address: it comes from another Node's status, where that node could list any address to hijack its
+// traffic.
 func (n Node) cannotVerify(a netip.Addr) bool {
 	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a)
 }
@@ -375,7 +375,8 @@ func (c *compiler) pool(p *v1.ServicePort, to []netip.AddrPort) Pool {
 	pool := Pool{Endpoints: to}
 	port := fmt.Sprintf("%s/%s %s %d %s", c.service.Namespace, c.service.Name, p.Protocol, p.Port, c.family)
 	if c.service.Spec.SessionAffinity == v1.ServiceAffinityClientIP {
-		// Keyed by port, not by pool, so that affinity survives endpoint changes.
+		// Derive the affinity key from the Service port, not from its endpoints, so that affinity survives endpoint
+		// changes.
 		pool.Affinity = nft.Hash(port, string(c.service.UID))
 		pool.AffinityTimeout = affinityOf(c.service)
 	}

@@ -54,7 +54,7 @@ func indexByPort(all []*discovery.EndpointSlice) slicesByPort {
 	return index
 }
 
-// of returns the slices of each port of a Service, in both IP families.
+// of returns a Service's EndpointSlice ports, with one list for each Service port and IP family.
 func (index slicesByPort) of(s *v1.Service) (all [][]slicePort) {
 	for _, p := range s.Spec.Ports {
 		all = append(all, index[portKey{discovery.AddressTypeIPv4, p.Name, p.Protocol}], index[portKey{discovery.AddressTypeIPv6, p.Name, p.Protocol}])

@@ -29,7 +29,7 @@ func (m *model) deleteStaleFlows() error {
 	return err
 }
 
-// frontendOf returns the changed frontend that a flow belongs to.
+// frontendOf returns the Service address and port that a conntrack flow was sent to, if it is in the changed map.
 func (m *model) frontendOf(f conntrack.Flow, changed map[Frontend]map[netip.AddrPort]bool) (at Frontend, found bool) {
 	at = Frontend{OneAddress, f.To.Addr(), v1.ProtocolUDP, f.To.Port()}
 	if _, found = changed[at]; found || !f.ToNode {

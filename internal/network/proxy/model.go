@@ -20,28 +20,29 @@ type model struct {
 
 	services map[string]rankedRules
 	claims   map[Frontend][]claim
-	actions  map[Frontend]Action // the winning claim's action
+	actions  map[Frontend]Action // action of the Service that currently owns each frontend
 	pools    map[string]Pool
 	uses     map[string]int // reference counts of chains, sets and elements, by name
 	// changedUDP are the UDP frontends whose conntrack entries may be stale.
 	changedUDP map[Frontend]bool
 }
 
-// rankedRules pairs a Service's rules with a sort key that decides which Service wins a contested frontend.
+// rankedRules pairs a Service's rules with a sort key that decides which Service wins if several use the same address
+// and port.
 type rankedRules struct {
 	Rules
 	order string
 }
 
-// claim is a Service's claim on a frontend. Several Services may claim the same frontend through their external
-// addresses; the first Service in order holds the frontend until it releases its claim.
+// claim is a Service's request to receive the traffic for an address and port (a Frontend). Several Services may list
+// the same external address; the claim whose order field sorts first wins until it is removed.
 type claim struct {
 	order  string
 	action Action
 }
 
-// claimOn returns the Service's claim on a frontend. A cluster IP takes precedence over another Service's identical
-// external address.
+// claimOn returns the Service's claim on the traffic for an address and port. A claim on the Service's own cluster IP
+// ranks first, so that it wins over another Service's identical external address.
 func (r rankedRules) claimOn(at Frontend, a Action) claim {
 	if slices.Contains(r.ClusterIPs, at.Addr) {
 		return claim{"", a}
@@ -154,7 +155,8 @@ func (m *model) release(r Rules) {
 	}
 }
 
-// claim adds or removes a claim on a frontend, then applies the action of the highest-ranked claim.
+// claim adds or removes a Service's claim on an address and port, and then directs that traffic to the Service with the
+// highest-ranked claim.
 func (m *model) claim(at Frontend, c claim, add bool) {
 	all := slices.Clone(m.claims[at])
 	if add {
@@ -181,7 +183,8 @@ func (m *model) claim(at Frontend, c claim, add bool) {
 	}
 }
 
-// useChains adds the chains that an action needs besides its pools.
+// useChains takes a reference to the action's chain for external clients, if it has one, and creates the chain on first
+// use.
 func (m *model) useChains(a Action) {
 	if e, ok := a.external(); ok && m.first(e.Name()) {
 		m.change.PutChain(m.externalChain(e))
@@ -194,7 +197,8 @@ func (m *model) releaseChains(a Action) {
 	}
 }
 
-// external returns the chain between a frontend and its pools, or false if packets go straight to the pool.
+// external describes the intermediate chain that masquerades external clients or separates them from in-cluster
+// clients. It returns false if packets go straight to the endpoints.
 func (a Action) external() (External, bool) {
 	e := External{a.Pool, a.InternalPool, a.Masquerade}
 	return e, a.InternalPool != "" || a.Masquerade && a.Pool != ""
@@ -208,7 +212,7 @@ func (a Action) chain() string {
 	return a.Pool
 }
 
-// External specifies how external clients' packets are dispatched to pools; see Action.
+// External specifies how external clients' packets are dispatched to a Service's endpoints; see Action.
 type External struct {
 	Pool, InternalPool string
 	Masquerade         bool

@@ -10,7 +10,7 @@ func (p *Proxy) SetPods(pods []netip.Prefix) {
 	p.notify()
 }
 
-// setPods replaces the chains that distinguish pods from external clients.
+// setPods updates the pod CIDRs, and rebuilds the chains that use them to distinguish pods from external clients.
 func (m *model) setPods(pods []netip.Prefix) {
 	m.pods = m.family.Only(pods)
 	m.addNATChains()

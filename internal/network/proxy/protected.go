@@ -13,8 +13,9 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Protected lists the addresses and ports that no Service may capture with a node port, external IP or load balancer.
-// The rules outlive the process, so a Service that captured the API server's address could not even be deleted.
+// Protected lists the addresses and ports that no Service may capture with a node port, external IP or load balancer. A
+// Service that captured the API server's address could no longer be deleted, and a restart would not help, because the
+// nftables rules outlive the process.
 type Protected struct {
 	Ports map[uint16]bool         // TCP ports of the API server, the node API and etcd
 	Hosts map[netip.Addr]bool     // addresses of all nodes and control plane hosts
@@ -22,7 +23,8 @@ type Protected struct {
 	Pods  []netip.Prefix          // ranges of all pods
 }
 
-// protectedOf combines the configuration with the addresses of the nodes and the endpoints of the kubernetes Service.
+// protectedOf returns the addresses and ports that Services must not capture. They come from the configuration, the
+// Nodes and the endpoints of the kubernetes Service.
 func protectedOf(c Config, nodes []*v1.Node, api []*discovery.EndpointSlice) Protected {
 	p := Protected{Ports: map[uint16]bool{}, Hosts: map[netip.Addr]bool{}, API: map[netip.AddrPort]bool{}, Pods: c.Pods}
 	for _, port := range c.ReservedPorts {

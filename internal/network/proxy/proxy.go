@@ -135,7 +135,8 @@ func New(config Config) (*Proxy, error) {
 	)
 }
 
-// watchNodes ignores updates that change neither addresses nor zone, such as heartbeats.
+// watchNodes triggers a sync when a Node changes. It ignores updates that change neither addresses nor zone, such as
+// heartbeats.
 func (p *Proxy) watchNodes(i cache.SharedIndexInformer) error {
 	touch := func(any) {
 		p.mu.Lock()
@@ -289,7 +290,7 @@ func apply(filter PacketFilter, models []*model) (failed []error) {
 }
 
 // takeChanged returns the keys of the Services to compile. That includes all Services if this Node changed, and those
-// with external addresses if Protected changed.
+// with external addresses if the set of addresses that Services must not capture (Protected) changed.
 func (p *Proxy) takeChanged() (keys []string, err error) {
 	node := Node{Name: p.config.Node}
 	if n, err := p.nodes.Get(p.config.Node); err == nil {

@@ -23,7 +23,8 @@ const (
 	affinityLimit   = 65535 // maximum session affinity clients per endpoint
 )
 
-// lookup is a stage in the packet path that looks up the frontend, with one verdict map per frontend kind.
+// lookup is a packet processing stage that maps a Service address and port to a verdict. It has one nftables verdict
+// map per FrontendKind.
 type lookup struct {
 	name    string
 	verdict func(Action) nft.VerdictTarget // the zero value means no verdict
@@ -119,8 +120,8 @@ func (m *model) addNATChains() {
 		fromOutside = append(fromOutside, f.Saddr().NotIn(pods))
 	}
 	fromOutside = append(fromOutside, nft.InSet(clusterIPs, f.Daddr()), nft.SetMark(nft.MasqueradeMark))
-	// A load balancer's port matches every address of the host, including those of other clusters. Chains at a higher
-	// priority give each cluster precedence on its own node address.
+	// Several clusters may share a host, and a load balancer's port matches all of the host's addresses. Handle packets
+	// to this cluster's node address in an earlier chain, so that another cluster's load balancer cannot capture them.
 	var ownAddress []nft.Rule
 	for _, pods := range m.pods {
 		ownAddress = append(ownAddress, nft.Rule{f.Daddr().In(pods), nft.ToThisNode(), nft.Goto(ownAddressChain).Do()})

@@ -186,7 +186,7 @@ func (c *controller) updateNodeStatus(ctx context.Context, v view, attached []v1
 	return err
 }
 
-// newView collects one node's state for the plan function.
+// newView collects one node's state for the attach and detach decision.
 func (c *controller) newView(name string, all []*storagev1.VolumeAttachment) (view, error) {
 	v := view{name: name, wanted: map[string]wantedVolume{}, now: c.clock.Now(), volume: c.volumeNamed}
 	node, err := c.nodes.Get(name)

@@ -28,7 +28,8 @@ type wantedVolume struct {
 	pods   []*v1.Pod
 }
 
-// view is the input to the plan function for one node. The node field is nil if the Node was deleted.
+// view is the state of one node that determines which volumes to attach and detach. The node field is nil if the Node
+// was deleted.
 type view struct {
 	name        string
 	node        *v1.Node
@@ -55,8 +56,8 @@ type decision struct {
 	recheck time.Duration
 }
 
-// plan decides which volumes to attach to a node and which to detach. The all argument lists the
-// VolumeAttachments of every node.
+// plan decides which volumes to attach to a node and which to detach. The second argument lists the VolumeAttachments
+// of every node.
 func plan(v view, all []*storagev1.VolumeAttachment) (d decision) {
 	have := map[string]*storagev1.VolumeAttachment{}
 	for _, a := range v.attachments {

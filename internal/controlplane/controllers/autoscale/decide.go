@@ -17,8 +17,8 @@ type Input struct {
 	Autoscaler   *v2.HorizontalPodAutoscaler
 	Scale        *autoscalingv1.Scale
 	Pods         []*v1.Pod // selected by the scale target
-	SelectionErr error     // why no pods could be selected; a *Rejection
-	Readings     []Reading // one per entry of spec.metrics; empty if Needs returns false
+	SelectionErr error     // a *Rejection if the target's pod selector is unusable
+	Readings     []Reading // one per entry of spec.metrics; empty if the decision needs no metrics
 	History      History
 	Now          time.Time
 }
@@ -45,7 +45,8 @@ type Output struct {
 // Event is an event to record on the autoscaler.
 type Event struct{ Type, Reason, Message string }
 
-// Needs reports whether metrics are needed for the decision.
+// Needs reports whether Decide needs metrics for a target with the given replica count. It does not if autoscaling is
+// disabled, or if the count must first be brought within minReplicas and maxReplicas.
 func Needs(a *v2.HorizontalPodAutoscaler, current int32) bool {
 	switch {
 	case current == 0:

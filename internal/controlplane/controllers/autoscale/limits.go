@@ -164,8 +164,8 @@ func downLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time) i
 	})
 }
 
-// policyLimit returns the replica limit that the scaling policies impose. The nearest and farthest arguments are the
-// int32 extremes that stand for the smallest and largest change in the scaling direction.
+// policyLimit returns the replica limit that the scaling policies impose. Callers pass (nearest, farthest) = (MinInt32,
+// MaxInt32) to scale up, and the reverse to scale down.
 func policyLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time, nearest, farthest int32, of func(start int32, p v2.HPAScalingPolicy) int32) int32 {
 	choice := v2.MaxChangePolicySelect
 	if r != nil && r.SelectPolicy != nil {

@@ -211,8 +211,8 @@ func (s situation) grouped(r Reading, name v1.ResourceName) (grouped, error) {
 }
 
 // weigh computes the replica count from the ratio of usage to target. To dampen the change, pods without a usable
-// sample are assumed to use nothing when scaling up, and busy(pod) when scaling down. The again callback recomputes the
-// ratio with those assumed values.
+// sample are assumed to use nothing when scaling up, and the amount that busy() returns when scaling down. The last
+// argument recomputes the ratio with those assumed values.
 func (s situation) weigh(g grouped, ratio float64, busy func(pod string) int64, again func() float64) int32 {
 	grows := ratio > 1
 	if (!grows || len(g.unready) == 0) && len(g.missing) == 0 {
@@ -297,8 +297,8 @@ func (s situation) external(m *v2.ExternalMetricSource, r Reading) (proposal, er
 	return p, err
 }
 
-// total computes the replica count for a Value target, which applies to all pods together. With 0 replicas, it is
-// treated as a per-pod target.
+// total computes the replica count for a Value target, which applies to all pods together. With 0 replicas, the result
+// is usage/target, rounded up.
 func (s situation) total(usage, target int64) (int32, error) {
 	ratio := float64(usage) / float64(target)
 	switch {

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// interval is the polling period. Secrets are not cached, so there are no events.
+// interval is the polling period. The controller polls because it has no Secret informer.
 const interval = 10 * time.Minute
 
 // New returns a controller that deletes expired tokens at startup and then periodically.

@@ -19,7 +19,8 @@ const (
 	maxLifetime = 365 * 24 * time.Hour
 	minLifetime = 10 * time.Minute
 	backdate    = 5 * time.Minute
-	// For lifetimes below shortLifetime, the backdated period does not count against the lifetime.
+	// Backdating normally moves both ends of the validity period. For a lifetime below shortLifetime, it moves only
+	// NotBefore.
 	shortLifetime = 8 * time.Hour
 )
 

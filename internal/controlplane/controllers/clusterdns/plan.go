@@ -85,9 +85,9 @@ func wantSlices(nodes []*v1.Node) map[string]*discovery.EndpointSlice {
 	return want
 }
 
-// resolversOf returns a node's resolver addresses, at most one per pod CIDR. The annotation is node-controlled, so
-// only the node's own address (the first in the CIDR) is accepted: an invalid address would block EndpointSlice
-// updates for all nodes.
+// resolversOf returns a node's resolver addresses, at most one per pod CIDR. They come from an annotation that the node
+// writes itself. Only the node's own address (the first in the CIDR) is accepted, because an invalid address would
+// block the updates of the EndpointSlice that all nodes share.
 func resolversOf(n *v1.Node) (all []netip.AddrPort) {
 	for _, cidr := range n.Spec.PodCIDRs {
 		pods, err := netip.ParsePrefix(cidr)

@@ -84,8 +84,7 @@ func (c *controller) reconcile(ctx context.Context, cached *batchv1.CronJob) err
 	return errors.Join(failed, err)
 }
 
-// findMissing looks up active Jobs that are absent from the cache on the API server, and returns the set of
-// Jobs that do not exist.
+// findMissing returns the Jobs in status.active that no longer exist. It confirms each cache miss with the API server.
 func (c *controller) findMissing(ctx context.Context, cj *batchv1.CronJob, jobs []*batchv1.Job) (map[types.UID]bool, error) {
 	cached := map[types.UID]bool{}
 	for _, j := range jobs {

@@ -14,7 +14,7 @@ const maxShift = 3 * time.Hour
 // saving transition: a skipped time is delayed by the length of the shift, and a repeated time fires on its first
 // occurrence. Schedules whose hour or minute starts with "*" follow elapsed time instead.
 type fixedTime struct {
-	clock cron.SpecSchedule // evaluated in UTC, which stands in for wall-clock time
+	clock cron.SpecSchedule // operates on wall-clock times that are represented as UTC
 	zone  *time.Location    // time.Local means the zone of Next's argument
 }
 

@@ -23,7 +23,7 @@ var Kind = batchv1.SchemeGroupVersion.WithKind("CronJob")
 // maxActive limits the unfinished jobs of a CronJob, which would otherwise accumulate without bound if they cannot run.
 const maxActive = 1000
 
-// step lists the actions that the plan function chose.
+// step lists the actions to take in one reconciliation of a CronJob.
 type step struct {
 	status  batchv1.CronJobStatus
 	remove  []*batchv1.Job
@@ -44,8 +44,8 @@ func (s *step) addEvent(reason, format string, args ...any) {
 	s.events = append(s.events, event{v1.EventTypeNormal, reason, fmt.Sprintf(format, args...)})
 }
 
-// plan decides the next step for a CronJob. The missing map holds the Jobs in status.active that the API server
-// reports as nonexistent.
+// plan decides which Jobs to create and delete for a CronJob. missing[uid] is true for a Job in status.active that the
+// API server reports as nonexistent.
 func plan(cj *batchv1.CronJob, jobs []*batchv1.Job, missing map[types.UID]bool, now time.Time) step {
 	s := step{status: *cj.Status.DeepCopy()}
 	s.remove = exceedingHistory(cj, jobs)

@@ -56,7 +56,7 @@ func tolerations(spec *v1.PodSpec) []v1.Toleration {
 		want := v1.Toleration{Key: key, Operator: v1.TolerationOpExists, Effect: effect}
 		for i, t := range all {
 			if t.MatchToleration(&want) {
-				all[i] = want // drops tolerationSeconds
+				all[i] = want // replace the pod's toleration, to remove any tolerationSeconds limit
 				return
 			}
 		}

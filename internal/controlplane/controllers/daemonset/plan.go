@@ -18,7 +18,7 @@ import (
 // burst is the maximum number of pods created or deleted in one reconciliation.
 const burst = 250
 
-// snapshot is the input to the plan function.
+// snapshot is the cluster state on which one reconciliation of a DaemonSet is based.
 type snapshot struct {
 	ds      *appsv1.DaemonSet
 	nodes   []*v1.Node
@@ -28,7 +28,7 @@ type snapshot struct {
 	backoff func(node string) time.Duration // delay before a failed pod on the node may be replaced
 }
 
-// step lists the actions that the plan function chose.
+// step lists the actions to take in one reconciliation of a DaemonSet.
 type step struct {
 	remove  []*v1.Pod
 	create  []string // node names
@@ -40,7 +40,7 @@ type step struct {
 
 type event struct{ kind, reason, message string }
 
-// planner holds the working state of the plan function.
+// planner holds the intermediate state while plan decides which daemon pods to create and delete.
 type planner struct {
 	snapshot
 	eligible map[string]eligibility // by node name
@@ -146,7 +146,9 @@ func (w *planner) manage() {
 			continue
 		}
 		for _, p := range pods {
-			if p.Spec.NodeName == "" { // the pod garbage collector does not delete unscheduled pods
+			// The pod's target node is gone. The pod garbage collector handles only scheduled pods, so delete this one
+			// here.
+			if p.Spec.NodeName == "" {
 				w.remove(p)
 			}
 		}

@@ -210,8 +210,8 @@ func (c *controller) updateReplicaSet(ctx context.Context, d *appsv1.Deployment,
 	return nil
 }
 
-// create creates the ReplicaSet for the Deployment's template, and reports whether the caller may apply
-// the rest of the step.
+// create creates the ReplicaSet for the Deployment's template, and reports whether the caller may continue with the
+// remaining writes of this reconciliation.
 func (c *controller) create(ctx context.Context, d *appsv1.Deployment, rs *appsv1.ReplicaSet) (proceed bool, err error) {
 	made, err := c.client.AppsV1().ReplicaSets(d.Namespace).Create(ctx, rs, metav1.CreateOptions{})
 	switch {

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// step lists the actions that the plan function chose. They are applied in field order.
+// step lists the actions to take in one reconciliation of a Deployment. They are applied in field order.
 type step struct {
 	template *appsv1.Deployment // the rolled-back Deployment; if set, nothing else is written
 	create   *appsv1.ReplicaSet
@@ -34,7 +34,8 @@ type change struct {
 
 type event struct{ kind, reason, message string }
 
-// planner holds the working state of the plan function. Its ReplicaSets are copies and may be modified.
+// planner holds the intermediate state while plan computes the next rollout step. Its ReplicaSets are copies and may be
+// modified.
 type planner struct {
 	d       *appsv1.Deployment
 	current *appsv1.ReplicaSet // the ReplicaSet of the Deployment's template, or nil
@@ -284,7 +285,7 @@ func (w *planner) event(kind, reason, message string) {
 	w.step.events = append(w.step.events, event{kind, reason, message})
 }
 
-// collectChanges adds the ReplicaSets that differ from the originals to the step.
+// collectChanges records each modified ReplicaSet in w.step, so that the controller updates it.
 func (w *planner) collectChanges(originals map[string]*appsv1.ReplicaSet) {
 	for _, rs := range w.all() {
 		before, exists := originals[rs.Name]

@@ -183,7 +183,8 @@ func deadlineIn(d *appsv1.Deployment, s *appsv1.DeploymentStatus, now time.Time)
 	if !hasDeadline(d) || c == nil || c.Reason == timedOut || isComplete(d, s) {
 		return 0
 	}
-	return max(deadline(d, c).Sub(now), 0) + time.Second // condition times have a resolution of one second
+	// Add a second, because condition timestamps are truncated to seconds.
+	return max(deadline(d, c).Sub(now), 0) + time.Second
 }
 
 func failureOf(rs *appsv1.ReplicaSet) *appsv1.DeploymentCondition {

@@ -30,7 +30,7 @@ import (
 // Component names the source of the controller's events.
 const Component = "controllermanager"
 
-// podPrefix marks keys of pods whose DisruptionTarget condition may be stale.
+// podPrefix marks the work queue keys of pods whose DisruptionTarget condition may be stale.
 const podPrefix = "pod|"
 
 type controller struct {

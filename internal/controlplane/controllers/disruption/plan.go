@@ -42,7 +42,7 @@ func bounds(b *policyv1.PodDisruptionBudget, pods, replicas int) (expected, desi
 	return 0, 0, nil
 }
 
-// outcome is the result of the plan function.
+// outcome is the result of evaluating a PodDisruptionBudget.
 type outcome struct {
 	status     policyv1.PodDisruptionBudgetStatus
 	notDeleted []*v1.Pod // evicted more than deletionTimeout ago, but not deleted

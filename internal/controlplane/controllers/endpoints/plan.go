@@ -14,7 +14,8 @@ import (
 	"k8s.io/endpointslice/util"
 )
 
-// The managed-by label and its value, the address limit per Endpoints object, and the over-capacity annotation value.
+// This controller labels its Endpoints with managedBy=name. Endpoints with more than maxCapacity addresses are cut to
+// that size, and their over-capacity annotation is set to "truncated".
 const (
 	managedBy   = "endpoints.kubernetes.io/managed-by"
 	name        = "endpoint-controller"

@@ -107,7 +107,7 @@ func newSlice(e *v1.Endpoints, id string, family discoveryv1.AddressType, ports 
 	return s
 }
 
-// step lists the actions that the plan function chose.
+// step lists the EndpointSlices to create, update and delete.
 type step struct{ create, update, remove []*discoveryv1.EndpointSlice }
 
 func plan(want map[string]*discoveryv1.EndpointSlice, have []*discoveryv1.EndpointSlice) (s step) {

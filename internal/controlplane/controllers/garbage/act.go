@@ -40,8 +40,8 @@ func (c *collector) get(ctx context.Context, id identity) (*metav1.PartialObject
 	return objects.Get(ctx, id.name, metav1.GetOptions{})
 }
 
-// remove deletes an object, provided that its owner references have not changed since the seen copy was read. Otherwise
-// the object is evaluated again.
+// remove deletes an object, provided that its owner references have not changed since the caller read it. Otherwise the
+// object is evaluated again.
 func (c *collector) remove(ctx context.Context, id identity, seen *metav1.PartialObjectMetadata, policy metav1.DeletionPropagation) error {
 	objects, err := c.resource(id)
 	if err != nil {
@@ -55,7 +55,7 @@ func (c *collector) remove(ctx context.Context, id identity, seen *metav1.Partia
 	if apierrors.IsConflict(err) && seen.ResourceVersion != "" {
 		live, liveErr := objects.Get(ctx, id.name, metav1.GetOptions{})
 		if liveErr == nil && live.UID == id.uid && equality.Semantic.DeepEqual(live.OwnerReferences, seen.OwnerReferences) {
-			options.Preconditions.ResourceVersion = nil // the conflict was an unrelated change
+			options.Preconditions.ResourceVersion = nil // the owners are unchanged, so retry without this precondition
 			err = objects.Delete(ctx, id.name, options)
 		}
 	}

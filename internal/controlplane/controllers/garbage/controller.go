@@ -75,9 +75,9 @@ type collector struct {
 	mu       sync.Mutex
 	kinds    map[schema.GroupKind]kind
 	monitors map[schema.GroupVersionKind]*monitor
-	all      context.Context // parent context of all monitors
+	all      context.Context // parent context of all resource watches
 	running  sync.WaitGroup
-	complete bool // all monitors have delivered their initial list
+	complete bool // all resource watches have delivered their initial list
 	since    time.Time
 }
 
@@ -93,7 +93,7 @@ func New(config Config) (*reconcile.Loop, error) {
 	return c.loop, nil
 }
 
-// run triggers the first discovery, and stops all monitors when ctx is canceled.
+// run triggers the first discovery, and stops all resource watches when ctx is canceled.
 func (c *collector) run(ctx context.Context) {
 	c.mu.Lock()
 	c.all, c.since = ctx, time.Now()
@@ -140,7 +140,7 @@ func (c *collector) isComplete() bool {
 // With many CRDs, the discovery document is large and changes with every CRD.
 const discoverShare = 20
 
-// discover starts and stops monitors, so that there is one for every resource.
+// discover runs API discovery, and starts and stops watches so that there is one for every watchable resource.
 func (c *collector) discover() error {
 	if wait := time.Until(c.next); wait > 0 {
 		c.loop.AddAfter(discoverKey, wait)
@@ -216,8 +216,8 @@ func (c *collector) kindsChanged() {
 	c.loop.AddAfter(discoverKey, afterNewKind[0])
 }
 
-// discoveryAfter returns when the next discovery is due. Each run schedules the next one, because the queue keeps only
-// the earliest delay of a key.
+// discoveryAfter returns when the next discovery is due. The runs cannot all be queued in advance, because the work
+// queue keeps only the earliest delay of a key, so each run schedules the next.
 func (c *collector) discoveryAfter(last time.Time) time.Time {
 	if changed := c.changed.Load(); changed != nil {
 		for _, d := range afterNewKind {
@@ -340,7 +340,8 @@ func (c *collector) stateOf(ctx context.Context, dependent identity, ref metav1.
 		if p == emptying {
 			return waiting, nil
 		}
-		return exists, nil // even if terminating: the owner's deletion will requeue the dependent
+		// A terminating owner still counts as existing. Its removal will requeue the dependent.
+		return exists, nil
 	}
 	if _, left := c.released.Get(ref.UID); left {
 		return orphaned, nil

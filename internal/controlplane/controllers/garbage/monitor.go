@@ -16,17 +16,17 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// monitorComponent is the component name that monitors use in panic reports.
+// monitorComponent is the component name under which panics in the watch event handlers are reported.
 const monitorComponent = "garbage_collector_graph_changes"
 
-// monitor adds the objects of one kind to the graph.
+// monitor watches the objects of one kind and adds them to the ownership graph.
 type monitor struct {
 	kind   kind
 	synced func() bool
 	stop   func()
 }
 
-// feed receives the changes that monitors see.
+// feed receives the watch events that update the ownership graph.
 type feed interface {
 	observed(kind kind, o metav1.Object)
 	deleted(uid types.UID)
@@ -74,7 +74,7 @@ func watchShared(informer cache.SharedIndexInformer, k kind, f feed) (*monitor, 
 	return &monitor{kind: k, synced: registration.HasSynced, stop: stop}, nil
 }
 
-// sink is a reflector store that forwards changes to a feed instead of storing objects.
+// sink is a reflector store that forwards changes to the garbage collector instead of storing objects.
 type sink struct {
 	kind   kind
 	feed   feed

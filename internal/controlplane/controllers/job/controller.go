@@ -94,7 +94,7 @@ func (c *controller) jobChanged(old, current any) []string {
 	return keys
 }
 
-// orphanKey returns the queue key of a pod that has the tracking finalizer but that no Job will count,
+// orphanKey returns the queue key of a pod that has the tracking finalizer but that no Job will count in its status,
 // and nil for other pods.
 func (c *controller) orphanKey(o any) []string {
 	p, ok := o.(*v1.Pod)

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// snapshot is the input of decide. The pods reflect finalizer removals that the cache may not show yet. The Job is a
-// copy whose status is updated in place.
+// snapshot is the state on which one reconciliation of a Job is based. The pods reflect finalizer removals that the
+// cache may not show yet. The Job is a copy whose status is updated in place.
 type snapshot struct {
 	job     *batchv1.Job
 	pods    []*v1.Pod

@@ -25,8 +25,8 @@ const (
 	reasonRemoved  = "Removed"
 )
 
-// retakeAfter is how long to wait before reassigning addresses that another controller removed. Some controllers remove
-// foreign addresses every time they reappear.
+// retakeAfter is how long to wait before reassigning addresses that another controller removed. The delay avoids a
+// tight update loop with controllers that remove every address that they did not assign.
 const retakeAfter = 5 * time.Minute
 
 // maxNodeAddresses limits how many addresses one node can add to each Service, because nodes control their own status.

@@ -64,9 +64,9 @@ func (c content) empty() bool {
 	return c.undiscovered == nil && len(c.failures) == 0 && !slices.ContainsFunc(c.left, func(r remaining) bool { return r.count > 0 })
 }
 
-// retryDelay returns the requeue delay for a namespace that still has content. Pods terminate within seconds. Anything
-// slower may be stuck indefinitely, such as a finalizer without a controller or an unavailable aggregated API, and
-// every check lists all resources, so the delay grows over time.
+// retryDelay returns the requeue delay for a namespace that still has content. The delay starts short, because pods
+// terminate within seconds. It then grows, because every check lists all resources and the deletion may be stuck
+// indefinitely, for example on a finalizer without a controller or an unavailable aggregated API.
 func retryDelay(deletingFor time.Duration) time.Duration {
 	return min(max(deletingFor/16, 250*time.Millisecond), 8*time.Second)
 }

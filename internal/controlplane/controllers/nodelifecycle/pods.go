@@ -11,10 +11,11 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
 )
 
-// markedVersions is the size of the controller.marked cache. A cache miss only causes a redundant patch.
+// markedVersions is the size of the cache of pods that were already marked not ready. A cache miss only causes a
+// redundant patch.
 const markedVersions = 10_000
 
-// podVersion is a key of controller.marked.
+// podVersion identifies a version of a pod that was already marked not ready.
 type podVersion struct {
 	uid             types.UID
 	resourceVersion string

@@ -87,8 +87,9 @@ func (z *zones) count(node *v1.Node, change int) {
 	z.byName[zoneOf(node)] = own
 }
 
-// mayEvict reports whether a not-ready node should have the NoExecute taint. While evictions are paused, existing
-// taints are removed too, because the first nodes of an outage time out a few seconds before the rest.
+// mayEvict reports whether a not-ready node should have the NoExecute taint. While evictions are paused because of a
+// large outage, it returns false even for a node that has the taint: the first nodes time out a few seconds before the
+// rest, and may be tainted before the outage is recognized.
 func (z *zones) mayEvict(node *v1.Node, now time.Time) bool {
 	z.mu.Lock()
 	defer z.mu.Unlock()

@@ -17,7 +17,7 @@ const (
 	AddedAnnotation = "proa.dev/added-pod-cidrs"
 )
 
-// Records returns the informer of ServiceCIDRs.
+// Records returns the ServiceCIDR informer. An annotation on the default ServiceCIDR lists the added pod CIDRs.
 func Records(factory informer.Factory) cache.SharedIndexInformer {
 	return factory.Informer(networkingv1.SchemeGroupVersion.WithResource("servicecidrs"))
 }

@@ -46,7 +46,7 @@ type Config []Family
 type Family struct {
 	Cluster  netip.Prefix       // the cluster CIDR
 	Bits     func(pods int) int // returns the prefix length for a node's pod limit; 0 pods selects the default
-	Reserved netip.Prefix       // the server's own range, which is reserved even if its node does not exist
+	Reserved netip.Prefix       // pod CIDR of the local node, reserved even if its Node does not exist
 	// Added returns this IP family's additional cluster CIDRs, as listed on the ServiceCIDR. It may be nil.
 	Added func(record *networkingv1.ServiceCIDR) []Family
 }
@@ -162,7 +162,7 @@ func (n *controller) wake() {
 	n.full = false
 }
 
-// hold replaces a node's allocation.
+// hold records a node's pod CIDRs as allocated, and frees the ones that it had before.
 func (n *controller) hold(name string, h held) {
 	for _, share := range n.held[name].shares {
 		at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)

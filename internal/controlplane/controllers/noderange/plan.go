@@ -9,8 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// room is the headroom, in prefix bits, left free after a new node's range when space permits. It lets the range later
-// grow to four times the default size.
+// room is the headroom for a new node's pod CIDR, in prefix bits. When space permits, the CIDR is placed at the start
+// of a free block of four times the default size, so that it can grow later.
 const room = 2
 
 // newRange returns a free range for a node with the given number of pods, or a smaller range if none is large enough.
@@ -96,7 +96,7 @@ func nthRange(whole netip.Prefix, bits int, i uint64) netip.Prefix {
 	return netip.PrefixFrom(addr, bits)
 }
 
-// number returns the first 64 bits of an address as an integer. No node's prefix is longer than 64 bits.
+// number returns the first 64 bits of an address as an integer. That suffices, because no pod CIDR is longer than /64.
 func number(a netip.Addr) uint64 {
 	b := a.As16()
 	if a.Is4() {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// claimView is the input of planClaim.
+// claimView is the cluster state that determines how a PersistentVolumeClaim is bound.
 type claimView struct {
 	claim *v1.PersistentVolumeClaim
 	// class is the claim's storage class, or nil if it has none or the class does not exist.

@@ -25,15 +25,16 @@ func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), M
 type backlog struct {
 	pending      int
 	pendingBytes int // encoded size of the pending pods
-	failed       int // maximum failed pods; 0 leaves only the pod garbage collector's cluster-wide limit
+	failed       int // maximum number of failed pods; if 0, only the pod garbage collector limits them
 	cause        string
 }
 
 // minPending is the number of pending pods that an owner may always have.
 const minPending = 5
 
-// pressureShare is the heap usage, as a percentage of the server's limit, above which the backlog limits are tightened. It
-// is below the memory.Short threshold, so that backlogs stop growing before the API server rejects watches.
+// pressureShare is the heap usage, as a percentage of the server's limit, above which the limits on a workload's
+// pending and failed pods are tightened. It is below the threshold at which the API server rejects watches
+// (memory.Short), so that pending pods stop accumulating first.
 const pressureShare = 50
 
 var (
@@ -53,7 +54,7 @@ func currentBacklog() backlog {
 }
 
 // room returns how many more pods of size podBytes an owner may create, given its existing pods. It returns an error if
-// the backlog is full.
+// the owner already has too many pending or failed pods.
 func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
 	pending, failed := 0, 0
 	for _, p := range existing {
@@ -77,9 +78,9 @@ func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
 	return limit - pending, nil
 }
 
-// CreateBatch creates up to n pods of encoded size podBytes, using SlowStart and limited by Burst and the owner's
-// backlog. If the backlog is full, it records an event and returns an error. The existing slice must include the
-// owner's pods in all phases.
+// CreateBatch creates up to n pods of encoded size podBytes, in slow-start batches. The count is capped by Burst and by
+// the owner's limit on pending pods. If the owner already has too many pending or failed pods, CreateBatch records an
+// event and returns an error. The caller must pass all of the owner's existing pods, in every phase.
 func (c *Control) CreateBatch(ctx context.Context, owner Owner, existing []*v1.Pod, podBytes, n int, create func(i int) error) (made int, err error) {
 	if n == 0 {
 		return 0, nil

@@ -22,8 +22,8 @@ type removal struct {
 	message    string // message of the DisruptionTarget condition; "" keeps the pod's condition
 }
 
-// plan returns the pods to delete. The missing map records when each nonexistent node was first noticed; nodeNamed
-// returns nil for such nodes.
+// plan returns the pods to delete. missing[name] is when a node was first found not to exist; nodeNamed returns nil for
+// such nodes.
 func plan(pods []*v1.Pod, missing map[string]time.Time, nodeNamed func(string) *v1.Node, now time.Time) []removal {
 	var removals []removal
 	var done []*v1.Pod

@@ -29,8 +29,8 @@ const (
 // concurrently for the same key.
 type Func func(ctx context.Context, key string) error
 
-// ForEach returns a Func that looks up each key's object and passes it to the do callback. It ignores the
-// keys of deleted objects.
+// ForEach returns a Func that looks up each key's object with the first function and reconciles it with the second. It
+// ignores the keys of deleted objects.
 func ForEach[T any](get func(namespace, name string) (T, error), do func(ctx context.Context, object T) error) Func {
 	return func(ctx context.Context, key string) error {
 		namespace, name, err := cache.SplitMetaNamespaceKey(key)
@@ -62,7 +62,7 @@ type Loop struct {
 	alongside []func(context.Context)
 
 	mu    sync.Mutex
-	sizes map[string]int // see SetSize
+	sizes map[string]int // number of objects examined to reconcile each key; see SetSize
 }
 
 // New returns a loop with the given number of workers. The name appears in logs and work queue metrics, and should
@@ -89,8 +89,8 @@ func (l *Loop) Add(key string) { l.queue.Add(key) }
 // AddAfter queues a key after a delay.
 func (l *Loop) AddAfter(key string, d time.Duration) { l.queue.AddAfter(key, d) }
 
-// To batch changes, a key that covers at least largeSize objects is delayed by delayPerObject for each object. At most
-// maxSizes such keys are tracked.
+// If reconciling a key examines n >= largeSize objects, its events are delayed by n*delayPerObject so that they are
+// batched. At most maxSizes such keys are tracked.
 const (
 	largeSize      = 50
 	delayPerObject = 100 * time.Microsecond
@@ -106,7 +106,7 @@ func (l *Loop) SetSize(key string, objects int) {
 		delete(l.sizes, key)
 		return
 	}
-	if len(l.sizes) >= maxSizes { // most entries belong to deleted objects
+	if len(l.sizes) >= maxSizes { // start over, because most entries belong to deleted objects by now
 		clear(l.sizes)
 	}
 	l.sizes[key] = objects
@@ -158,8 +158,8 @@ func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, c
 	return nil
 }
 
-// WatchOwners is like Watch with nil keys, for controllers that keep per-object state. It calls each forget function
-// with the UID of a deleted object.
+// WatchOwners queues the key of each changed object. When an object is deleted, it also calls the given functions with
+// its UID, so that the controller can discard its state for that object.
 func (l *Loop) WatchOwners(informer cache.SharedIndexInformer, forget ...func(types.UID)) error {
 	return l.WatchChanges(informer, func(old, current any) []string {
 		if current != nil {

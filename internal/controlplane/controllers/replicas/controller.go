@@ -26,7 +26,7 @@ type API interface {
 	UpdateStatus(ctx context.Context, s Set, status Status) error
 	// Forget discards the state kept for a deleted object.
 	Forget(uid types.UID)
-	// Siblings returns the UIDs of all Sets that have the same controller as s, including s.
+	// Siblings returns the UIDs of all ReplicaSets that have the same controller as s, including s.
 	Siblings(s Set) []types.UID
 	// MatchingKeys returns the keys of the objects whose selector matches an orphaned pod.
 	MatchingKeys(pod *v1.Pod) []string
@@ -78,8 +78,8 @@ func (c *controller) reconcile(ctx context.Context, s Set) error {
 	return failure
 }
 
-// manageReplicas creates or deletes pods to match the desired replica count. The all slice includes terminated pods and
-// the namespace's orphans.
+// manageReplicas creates or deletes pods to match the desired replica count. It takes both the active pods and the full
+// list, which also has terminated pods and the namespace's orphans.
 func (c *controller) manageReplicas(ctx context.Context, s Set, all, active []*v1.Pod) error {
 	var related []*v1.Pod
 	if len(active) > int(s.Replicas) {

@@ -24,7 +24,7 @@ type Set struct {
 	Status          Status
 }
 
-// Status is the status of a Set.
+// Status is the status of a ReplicaSet or ReplicationController.
 type Status struct {
 	Replicas, FullyLabeled, Ready, Available, Terminating int32
 
@@ -38,14 +38,14 @@ type Failure struct {
 	Reason, Message string
 }
 
-// step lists the actions that the plan function chose.
+// step specifies how many pods to create, or which pods to delete.
 type step struct {
 	create int
 	remove []*v1.Pod
 }
 
-// plan compares the desired replica count with the active pods. The related slice holds the pods of all Sets that have
-// the same controller.
+// plan decides how many pods to create, or which to delete, to reach the desired replica count. The related pods are
+// those of all ReplicaSets with the same controller; they affect only the deletion order.
 func plan(s Set, active, related []*v1.Pod, now time.Time) step {
 	if s.Object.GetDeletionTimestamp() != nil {
 		return step{}

@@ -76,7 +76,8 @@ func (a *api) GetLive(ctx context.Context, namespace, name string) (metav1.Objec
 func (a *api) UpdateStatus(ctx context.Context, s replicas.Set, now replicas.Status) error {
 	had := s.Status
 	if had.Terminating = now.Terminating; had == now {
-		return nil // the status of a ReplicationController has no field for terminating pods
+		// Skip the write: only the count of terminating pods differs, and a ReplicationController has no field for it.
+		return nil
 	}
 	rc := s.Object.(*v1.ReplicationController).DeepCopy()
 	st := &rc.Status

@@ -70,7 +70,7 @@ type controller struct {
 
 	limited sync.Map // by quota key: when the limits last changed
 	risen   sync.Map // by quota key: when the usage last increased
-	asked   sync.Map // keys of quotas to recalculate without the settling delay
+	asked   sync.Map // keys of quotas to recalculate immediately
 }
 
 // New returns a controller that watches quotas and the objects that they count.
@@ -108,7 +108,8 @@ func New(config Config) (*reconcile.Loop, error) {
 	return c.loop, errors.Join(failed...)
 }
 
-// atOnce wraps an event handler so that the quotas it returns are recalculated without the settling delay.
+// atOnce wraps an event handler so that the quotas it returns are recalculated immediately, without waiting for newly
+// admitted objects to reach the informer caches.
 func (c *controller) atOnce(keys func(old, current any) []string) func(old, current any) []string {
 	return func(old, current any) []string { return c.ask(keys(old, current)) }
 }
@@ -121,7 +122,8 @@ func (c *controller) ask(quotas []string) []string {
 	return quotas
 }
 
-// limitsChanged calls quotaChanged and records the time of the change.
+// limitsChanged returns the key of a quota that is new or whose limits have changed, and records the time of the
+// change.
 func (c *controller) limitsChanged(old, current any) []string {
 	changed := quotaChanged(old, current)
 	for _, key := range changed {
@@ -130,7 +132,8 @@ func (c *controller) limitsChanged(old, current any) []string {
 	return changed
 }
 
-// usageRose requeues a quota with the settling delay after admission has increased its usage.
+// usageRose requeues a quota whose usage admission has increased, after a delay that lets the admitted object reach the
+// informer caches.
 func (c *controller) usageRose(old, current any) []string {
 	q, exists := current.(*v1.ResourceQuota)
 	before, existed := old.(*v1.ResourceQuota)

@@ -98,8 +98,9 @@ func (s *Store) patch(ctx context.Context, r *appsv1.ControllerRevision, body []
 	return err
 }
 
-// Sync calls History and then Current. It returns the template's revision, the owner's other revisions, and the new
-// collision count. The template's revision is nil if the namespace is terminating.
+// Sync adopts and releases the owner's ControllerRevisions, and ensures that the newest one matches the template. It
+// returns the template's revision, the owner's other revisions, and the new collision count. The template's revision is
+// nil if the namespace is terminating.
 func (s *Store) Sync(ctx context.Context, owner metav1.Object, selector labels.Selector, template *v1.PodTemplateSpec, collisionCount *int32, getLive func(context.Context) (metav1.Object, error)) (current *appsv1.ControllerRevision, others []*appsv1.ControllerRevision, collisions int32, err error) {
 	history, err := s.History(ctx, owner, selector, getLive)
 	if err != nil {

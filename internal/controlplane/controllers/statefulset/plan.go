@@ -19,7 +19,7 @@ type version struct {
 	template *v1.PodTemplateSpec
 }
 
-// snapshot is the input to the plan function.
+// snapshot is the cluster state on which one reconciliation of a StatefulSet is based.
 type snapshot struct {
 	set             *appsv1.StatefulSet
 	pods            []*v1.Pod // controlled by the StatefulSet
@@ -28,7 +28,7 @@ type snapshot struct {
 	staleClaims     func(p *v1.Pod) bool // reports whether claims of an earlier pod of that name are being deleted
 }
 
-// step lists the actions that the plan function chose.
+// step lists the actions to take in one reconciliation of a StatefulSet.
 type step struct {
 	create         []*v1.Pod
 	remove         []*v1.Pod
@@ -38,8 +38,8 @@ type step struct {
 	recheck        time.Duration
 }
 
-// planner holds the working state of the plan function. Its memory use is proportional to the existing pods, not to
-// spec.replicas. A pod's index is its ordinal minus spec.ordinals.start.
+// planner holds the intermediate state while plan decides which pods to create and delete. Its memory use is
+// proportional to the existing pods, not to spec.replicas. A pod's index is its ordinal minus spec.ordinals.start.
 type planner struct {
 	snapshot
 	replicas map[int]*v1.Pod // by index
@@ -283,7 +283,9 @@ func (w *planner) rollingUpdate() {
 		}
 	}
 	from, _ := slices.BinarySearch(w.indexes, w.partition())
-	if w.parallel() { // deleting an unavailable pod does not reduce availability
+	// Replace outdated pods that are already unavailable regardless of maxUnavailable: that does not reduce
+	// availability.
+	if w.parallel() {
 		for _, i := range slices.Backward(w.indexes[from:]) {
 			if p := w.replicas[i]; w.old(p) && !w.available(p) {
 				w.deleteOutdated(p)

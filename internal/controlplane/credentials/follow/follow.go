@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// interval is the delay before a requested sync, and before a failed watch is restarted.
+// interval is the delay before a sync that returned true is repeated, and before a failed watch is restarted.
 const interval = time.Second
 
 // Prefix calls sync initially and whenever a key with the prefix changes. If sync returns true, Prefix calls it again
@@ -26,7 +26,8 @@ func Prefix(ctx context.Context, etcd *clientv3.Client, prefix string, sync func
 func watch(ctx context.Context, etcd *clientv3.Client, prefix string, sync func(context.Context) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The first response confirms that the watch exists, so the sync that it triggers misses no change.
+	// WithCreatedNotify sends a response as soon as the watch is established. That response triggers the initial sync,
+	// so no change is missed between the two.
 	changes := etcd.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	var retry <-chan time.Time
 	for {

@@ -26,7 +26,7 @@ const (
 
 // Source gives a node the cluster's current keys.
 type Source interface {
-	// Changed returns a channel that is closed when the cluster may have moved to another stage.
+	// Changed returns a channel that is closed when the cluster may have moved to another stage of a key rotation.
 	Changed() <-chan struct{}
 	// Adopt makes the node trust the cluster's CAs and gives it certificates from the signing CA.
 	Adopt(context.Context) (pki.Trust, error)
@@ -42,7 +42,7 @@ type Node struct {
 	Log         *slog.Logger
 }
 
-// Run follows rotations until ctx is cancelled.
+// Run switches the node to the cluster's new keys during each key rotation, until ctx is cancelled.
 func (n Node) Run(ctx context.Context) {
 	for {
 		changed := n.Source.Changed()

@@ -20,7 +20,7 @@ const (
 	ForceRetire Request = "force-retire"
 )
 
-// observation is the cluster state that the current stage depends on.
+// observation is the cluster state that determines whether a key rotation can advance.
 type observation struct {
 	epoch   uint
 	ca      string            // hash of the signing CA
@@ -46,16 +46,17 @@ type nodeState struct {
 
 type credentialState struct{ id, user, renewedBy string }
 
-// Holdout is a host, credential or client that blocks the next stage.
+// Holdout is a host, credential or client that keeps a key rotation from advancing.
 type Holdout struct {
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Advice string `json:"advice"`
-	// Automatic means that the holdout is expected to switch to the new keys by itself within seconds.
+	// Automatic means that the host is expected to switch to the new keys by itself within seconds.
 	Automatic bool `json:"automatic,omitempty"`
 }
 
-// decide returns whether the rotation moves to the next stage, and the holdouts that are not ready for it.
+// decide returns whether the rotation moves to the next stage, and the hosts, credentials and clients that are not
+// ready for it.
 func decide(o observation, r Request) (advance bool, holdouts []Holdout) {
 	switch pki.StageOf(o.epoch) {
 	case pki.Trusting:

@@ -19,7 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// updateSecrets updates service account token Secrets for k and, after a rotation, deletes the old join tokens.
+// updateSecrets updates service account token Secrets to match the keyring and, after a rotation, deletes the old join
+// tokens.
 func updateSecrets(ctx context.Context, client kubernetes.Interface, k pki.Keyring) error {
 	secrets, err := listSecrets(ctx, client, v1.SecretTypeServiceAccountToken)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// Keys is the part of a server that uses the keyring.
+// Keys reads and replaces the CAs and keys that the local server uses.
 type Keys interface {
 	Keyring() pki.Keyring
 	// Use saves a keyring and issues the server's certificates from it.
@@ -43,7 +43,7 @@ func CatchUp(ctx context.Context, etcd *clientv3.Client, keys Keys) (revision in
 	}
 }
 
-// Server takes part in rotations. Every server of a cluster runs one.
+// Server performs key rotations on a control plane host. Every such host runs one.
 type Server struct {
 	Name   string
 	Dir    string // key directory
@@ -72,7 +72,7 @@ type Status struct {
 	Retired  bool      `json:"retired,omitempty"` // this request retired the old keys
 }
 
-// Run follows the keyring until ctx is cancelled.
+// Run watches the cluster's keys in etcd and applies each change on this server, until ctx is cancelled.
 func (s *Server) Run(ctx context.Context) {
 	follow.Prefix(ctx, s.Etcd, keyringKey, func(ctx context.Context) (again bool) {
 		k, _, err := s.sync(ctx)
@@ -86,7 +86,7 @@ func (s *Server) Run(ctx context.Context) {
 	})
 }
 
-// Handle moves to the next stage if the request and the cluster allow it.
+// Handle advances the key rotation to its next stage if the request and the cluster allow it.
 func (s *Server) Handle(ctx context.Context, r Request) (Status, error) {
 	for {
 		k, revision, err := s.sync(ctx)

@@ -61,7 +61,7 @@ func (s store) replace(ctx context.Context, k pki.Keyring, revision int64) (bool
 	return err == nil && resp.Succeeded, err
 }
 
-// putReport stores a server's report if it has changed.
+// putReport stores a server's key rotation progress in etcd if it has changed.
 func (s store) putReport(ctx context.Context, server string, r report) error {
 	value, err := json.Marshal(r)
 	if err != nil {
@@ -82,7 +82,8 @@ func (s store) reports(ctx context.Context) (map[string]report, error) {
 	reports := map[string]report{}
 	for _, kv := range got.Kvs {
 		var r report
-		if json.Unmarshal(kv.Value, &r) == nil { // a server with a corrupt report counts as lagging
+		// Skip a corrupt report. Its server then counts as not having loaded the current keys.
+		if json.Unmarshal(kv.Value, &r) == nil {
 			reports[string(kv.Key[len(reportPrefix):])] = r
 		}
 	}

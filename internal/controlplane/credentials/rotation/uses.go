@@ -19,7 +19,7 @@ const (
 	// useWindow is how long a client is reported after it last used the old keys. It exceeds the one-minute interval at
 	// which client-go reloads token files.
 	useWindow = 2 * time.Minute
-	// maxUses bounds the size of a report.
+	// maxUses limits how many clients a server reports as still using the old keys.
 	maxUses = 200
 )
 
@@ -48,7 +48,8 @@ func (u *Uses) watch(k pki.Keyring) {
 	u.old.Store(&oldKeys{ca: k.Other.CA.Certificate().SubjectKeyId, token: k.Other.CA.TokenKeyID()})
 }
 
-// Record notes an authenticated request. cert is nil, or token empty, if the request has none.
+// Record tracks whether the client of an authenticated request still uses the old keys. cert is nil, or token empty, if
+// the request has none.
 func (u *Uses) Record(who user.Info, cert *x509.Certificate, token string) {
 	old := u.old.Load()
 	if old == nil || slices.Contains(who.GetGroups(), user.NodesGroup) { // nodes report their own progress
@@ -65,7 +66,9 @@ func (u *Uses) Record(who user.Info, cert *x509.Certificate, token string) {
 	switch {
 	case isOld && (known || len(u.last) < maxUses):
 		u.last[name] = time.Now()
-	case !isOld && len(pod) > 0: // only pods are cleared early, because several clients may share a user name
+	case !isOld && len(pod) > 0:
+		// A pod that uses the new keys has switched. Other entries must expire, because several clients may share a user
+		// name.
 		delete(u.last, name)
 	}
 }

@@ -35,7 +35,7 @@ func (c Credential) Active(now time.Time) bool { return !c.Revoked && now.Before
 const retention = 30 * 24 * time.Hour
 
 // obsolete reports whether the record can be deleted. A revoked credential that belongs to a kubeconfig file is kept
-// forever, so that the file is not renewed automatically.
+// forever, because without the record, automatic renewal would issue a new credential for that file.
 func (c Credential) obsolete(now time.Time) bool {
 	return (!c.Revoked || c.Kubeconfig == "") && now.After(c.Expires.Add(retention))
 }

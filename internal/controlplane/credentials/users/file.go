@@ -33,11 +33,12 @@ type Request struct {
 	Server string // name of this node
 	// Kubeconfig, if set, is the file that gets the certificate. Its existing credential is renewed unless revoked.
 	Kubeconfig string
-	// Unattended makes the request fail if the credential of Kubeconfig is revoked, instead of issuing a new credential.
+	// Unattended marks an automatic renewal. If the Kubeconfig file's credential is revoked, such a request fails
+	// instead of issuing a new credential.
 	Unattended bool
 }
 
-// ErrRevoked is the error of an unattended request for a file whose credential is revoked.
+// ErrRevoked is returned by the automatic renewal of a kubeconfig file whose credential is revoked.
 var ErrRevoked = errors.New("its credential is revoked; `proa up` issues a new one")
 
 // renewalSlack avoids frequent writes: a renewal extends a credential only if its expiry would move by more than this.
@@ -90,7 +91,8 @@ func (f File) Issue(r Request, now time.Time) (cert, key []byte, err error) {
 func (r Request) credential(all map[string]Credential, now time.Time) (Credential, error) {
 	revoked := false
 	for _, c := range sorted(all) {
-		if r.Kubeconfig == "" || c.Kubeconfig != r.Kubeconfig || c.Server != r.Server && !c.Revoked { // a restore can rename the server
+		// Revoked credentials match regardless of the server name, because a restore can rename the server.
+		if r.Kubeconfig == "" || c.Kubeconfig != r.Kubeconfig || c.Server != r.Server && !c.Revoked {
 			continue
 		}
 		if !c.Revoked {
@@ -137,7 +139,7 @@ func sorted(all map[string]Credential) []Credential {
 	return slices.SortedFunc(maps.Values(all), func(a, b Credential) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
 }
 
-// read treats a corrupt file as empty, because the next sync restores it from etcd.
+// read returns the credentials by ID. It treats a corrupt file as empty, because the next sync restores it from etcd.
 func (f File) read() (map[string]Credential, error) {
 	data, err := os.ReadFile(f.Layout.Credentials())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

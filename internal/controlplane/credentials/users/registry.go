@@ -19,7 +19,8 @@ import (
 
 const (
 	prefix = "proa.dev/credentials/"
-	// quorumTimeout is how long Resolve waits for a linearizable read. An election takes less than 2 s.
+	// quorumTimeout is how long Resolve waits for a linearizable read. It outlasts an etcd leader election, which takes
+	// less than 2 s.
 	quorumTimeout = 3 * time.Second
 )
 
@@ -57,14 +58,14 @@ func (r *Registry) Resolve(ctx context.Context, cert *x509.Certificate) (user.In
 	return &user.DefaultInfo{Name: c.User, Groups: c.Groups, Extra: map[string][]string{user.CredentialIDKey: {"ProaCredential=" + id}}}, nil
 }
 
-// onlyReads reports whether the API request in ctx is read-only. It excludes subresources, because a GET can start an
-// exec.
+// onlyReads reports whether the API request in ctx is read-only. It excludes subresources, because a GET of pods/exec
+// runs a command.
 func onlyReads(ctx context.Context) bool {
 	info, ok := request.RequestInfoFrom(ctx)
 	return ok && info.Subresource == "" && (info.Verb == "get" || info.Verb == "list" || info.Verb == "watch")
 }
 
-// Run keeps etcd and the file merged until ctx is cancelled.
+// Run keeps the credentials in etcd and in this server's local file in sync until ctx is cancelled.
 func (r *Registry) Run(ctx context.Context) {
 	follow.Prefix(ctx, r.Etcd, prefix, func(ctx context.Context) (again bool) {
 		err := r.Sync(ctx)
@@ -75,7 +76,8 @@ func (r *Registry) Run(ctx context.Context) {
 	})
 }
 
-// Sync merges etcd and the file. If the file cannot be written, etcd is still updated.
+// Sync merges the credentials in etcd with those in this server's local file, and updates both. If the file cannot be
+// written, etcd is still updated.
 func (r *Registry) Sync(ctx context.Context) error {
 	for {
 		shared, revisions, err := r.list(ctx)

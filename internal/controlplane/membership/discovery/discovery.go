@@ -29,7 +29,7 @@ func WithControlPlaneRole(labels map[string]string) map[string]string {
 	return out
 }
 
-// Follow calls keep with the addresses of the cluster's servers whenever they change, until ctx is cancelled.
+// Follow invokes the callback with the addresses of the cluster's servers whenever they change, until ctx is cancelled.
 func Follow(ctx context.Context, shared informer.Factory, components *errgroup.Group, port string, keep func(addrs []string) error, log *slog.Logger) error {
 	nodes := informer.Nodes(shared)
 	changed := make(chan struct{}, 1)
@@ -42,7 +42,8 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 	addrsOf := func(node any) []string {
 		n, ok := node.(*v1.Node)
 		if !ok {
-			return []string{""} // a tombstone, which may be for a server
+			// A tombstone may be for a control plane node, so return a placeholder that passes the event filter.
+			return []string{""}
 		}
 		return ServerAddrs([]*v1.Node{n}, port)
 	}

@@ -13,8 +13,9 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// Periods is the lease timing. The holder renews every Retry, and the other servers wait Duration for a renewal. A
-// holder stops its component if it cannot renew for Deadline, or immediately if it sees another holder.
+// Periods is the timing of a leader election. The leader renews its Lease at the Retry interval, and other servers take
+// over after Duration without a renewal. The leader stops its component if it cannot renew within Deadline, or
+// immediately if another server has the Lease.
 type Periods struct{ Duration, Deadline, Retry time.Duration }
 
 // term returns how long a leader keeps running without renewing its Lease. client-go requires this to exceed Deadline.
@@ -25,7 +26,7 @@ var (
 	// reason to stop the component. Renewals are infrequent because each is a disk write.
 	Alone = Periods{30 * time.Second, 10 * time.Minute, 10 * time.Second}
 	// Several is the timing for a highly available cluster. Failover takes at most Duration + 2.4 × Retry after the
-	// holder is killed.
+	// leader is killed.
 	Several = Periods{3 * time.Second, 2 * time.Second, 500 * time.Millisecond}
 )
 
@@ -127,7 +128,7 @@ func newLeaseLock(lock resourcelock.Interface, p Periods, end func()) *leaseLock
 // RecordEvent is called by the elector when it has acquired the Lease, and when it stops.
 func (l *leaseLock) RecordEvent(string) { l.acquired = true }
 
-// Get ends the term if another server has taken the Lease.
+// Get reads the Lease, and ends this server's leadership if another server has taken it.
 func (l *leaseLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	record, raw, err := l.Interface.Get(ctx)
 	if err == nil && l.acquired && record.HolderIdentity != l.Identity() {

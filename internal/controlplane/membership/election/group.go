@@ -56,7 +56,7 @@ func (g *Group) Run(ctx context.Context, client kubernetes.Interface, informers 
 			if err != nil {
 				return err
 			}
-			shared.Start(ctx.Done()) // the informers outlive the term
+			shared.Start(ctx.Done()) // use ctx, so that the informers keep running after leadership ends
 			return parts.Wait()
 		},
 	})

@@ -47,9 +47,8 @@ func (a Applicant) JoinAsAgent(ctx context.Context, member *join.Member) error {
 	if err != nil {
 		return err
 	}
-	// Save the name before the Node is created, so that the node is recognized after a
-	// crash in between. The server checked that the name is free when it signed the
-	// certificate.
+	// Save the node name before creating the Node, so that this host recognizes the Node as its own after a crash. The
+	// server checked that the name is free when it signed the certificate.
 	if err := a.Cluster.Save(a.Config.Layout.Cluster()); err != nil {
 		return err
 	}

@@ -26,9 +26,9 @@ import (
 const (
 	// heartbeatWindow is the time in which a running node renews its Lease at least once; it does so every 10 s.
 	heartbeatWindow = 15 * time.Second
-	// claimInterval is the delay between a claim's API requests.
+	// claimInterval is the delay between the API requests of ClaimNode.
 	claimInterval = time.Second
-	// firstClaimTimeout is how long a starting agent waits for a server before it continues the check in the background.
+	// firstClaimTimeout is how long ClaimNode waits for an API server at startup before it continues in the background.
 	firstClaimTimeout = 3 * time.Second
 	// noticeInterval is the time between two reports that no server responds.
 	noticeInterval = 30 * time.Second
@@ -38,8 +38,8 @@ const (
 type conflict struct{ error }
 
 // ClaimNode checks that no other host runs as this agent's Node, and that no other Node has its pod CIDR. If no server
-// responds, ClaimNode returns nil and retries in the background. Clients created from member afterwards fail all requests
-// until the check passes.
+// responds, ClaimNode returns nil and retries in the background. In that case, clients created later from the
+// join.Member fail all requests until the check passes.
 func (a Applicant) ClaimNode(ctx context.Context, member *join.Member, background *errgroup.Group) (err error) {
 	c := claim{Applicant: a, window: heartbeatWindow, timeout: firstClaimTimeout}
 	if c.own, err = kubernetes.NewForConfig(member.Config()); err != nil {
@@ -122,7 +122,8 @@ func (c claim) check(ctx context.Context) error {
 		return err
 	}
 	addr, err := netip.ParseAddr(node.Annotations[podnet.MachineAnnotation])
-	// A matching --node-ip proves nothing, because the saved flag is copied with the data directory.
+	// Compare the Node's address with this host's interfaces, not with --node-ip: a copy of the data directory on
+	// another host has the same saved flag.
 	if err != nil || hostaddr.IsLocal(addr) || isSilent(node) {
 		return nil
 	}

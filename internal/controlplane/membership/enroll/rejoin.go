@@ -28,7 +28,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
-// surveyTimeout bounds the probes of other servers. A server without quorum takes 2 s to respond.
+// surveyTimeout bounds the probes of other servers. It allows for a server without quorum, which takes 2 s to respond.
 const surveyTimeout = 5 * time.Second
 
 func survey(ctx context.Context, l layout.Layout, addrs []string) []join.Sighting {
@@ -38,8 +38,8 @@ func survey(ctx context.Context, l layout.Layout, addrs []string) []join.Sightin
 }
 
 // OpenState starts the embedded etcd of a server that may have peers. If its state is missing or outdated while the
-// others have a quorum, it copies the state from a peer. With a server token it also replaces a state that is corrupt,
-// superseded, or that of a removed member.
+// others have a quorum, it copies the state from a peer. Given a server join token, it also replaces state that is
+// corrupt, predates a restore or recovery, or belongs to a removed member.
 func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	l := a.Config.Layout
 	if err := checkSameCluster(ctx, a.Config); err != nil {
@@ -95,8 +95,8 @@ func peerURLs(seen []join.Sighting) (urls []string) {
 	return urls
 }
 
-// copyState rejoins the cluster with this server's existing keys. cause is the error with which the local etcd failed to
-// start.
+// copyState replaces this server's etcd data by rejoining the cluster with its existing keys. The last argument is the
+// error with which the local etcd failed to start.
 func (a Applicant) copyState(ctx context.Context, others []string, cause error) (*etcd.Store, error) {
 	seen := survey(ctx, a.Config.Layout, others)
 	seen = slices.DeleteFunc(seen, func(s join.Sighting) bool { return !s.Ready })
@@ -116,7 +116,8 @@ func (a Applicant) copyState(ctx context.Context, others []string, cause error) 
 	return nil, fmt.Errorf("%w, and copying it from the other servers failed: %w\n%s", cause, err, etcdmember.RejoinAdvice)
 }
 
-// startUnlessSuperseded starts etcd, and gives up its wait for a quorum when a later incarnation appears.
+// startUnlessSuperseded starts etcd, and gives up its wait for a quorum if another server shows that the cluster was
+// restored or recovered without this one.
 func (a Applicant) startUnlessSuperseded(ctx context.Context, witnesses []string) (*etcd.Store, error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -170,8 +171,8 @@ func (a Applicant) joinEtcd(ctx context.Context, server string, peerPort int) (*
 	return etcdmember.Join(ctx, a.Config, a.Cluster, netip.AddrPortFrom(remote, uint16(peerPort)), local, seen.Incarnation)
 }
 
-// checkNodeIP returns a conflict if another server responds at --node-ip. A copy of that server's data directory
-// inherits the saved flag, and its join would replace the running server's etcd member.
+// checkNodeIP returns an error if another server responds at this host's --node-ip. That happens if the data directory,
+// with its saved flags, was copied from that server. Joining would then replace the running server's etcd member.
 func (a Applicant) checkNodeIP(ctx context.Context) error {
 	ip := a.Config.NodeIP
 	if !ip.IsValid() || hostaddr.IsLocal(ip) || len(survey(ctx, a.Config.Layout, []string{netip.AddrPortFrom(ip, uint16(a.Cluster.APIPort)).String()})) == 0 {
@@ -209,8 +210,8 @@ func checkRecovery(l layout.Layout, seen []join.Sighting) error {
 
 var errKeysRetired = errors.New("the cluster has retired this server's keys while it was down")
 
-// checkIncarnation marks the local state as superseded and returns etcd.ErrSuperseded if another server has a later
-// incarnation. It returns errKeysRetired if the cluster has retired this server's keys.
+// checkIncarnation returns etcd.ErrSuperseded, and marks the local etcd data as obsolete, if another server has a later
+// restore or recovery of the cluster. It returns errKeysRetired if the cluster has retired this server's keys.
 func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 	if !etcd.HasState(l.Etcd()) || fspath.Exists(l.ForceNewCluster()) {
 		return nil
@@ -232,7 +233,7 @@ func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 
 // checkSameCluster returns an error if --ca-hash belongs to another cluster. A key rotation changes the hash, so an
 // unknown hash is accepted if the server verifies against the local CA. The check is skipped without a token, because a
-// systemd unit keeps its original --ca-hash.
+// systemd unit keeps passing its original, possibly outdated --ca-hash.
 func checkSameCluster(ctx context.Context, c config.Config) error {
 	if c.Join.CAHash == "" || c.Join.Token == "" {
 		return nil

@@ -105,7 +105,7 @@ func (a Applicant) joinAsServer(ctx context.Context, got newServerSettings, atte
 	if err != nil {
 		return err
 	}
-	// Keys without cluster.json would make the directory look corrupt after a crash.
+	// Save cluster.json before the keys: after a crash, a data directory with only the keys would look corrupt.
 	if err := a.Cluster.Save(a.Config.Layout.Cluster()); err != nil {
 		return err
 	}

@@ -17,12 +17,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
-// superviseInterval is how often a server checks for a later incarnation and for a change of its address.
+// superviseInterval is how often a server checks whether the cluster was restored or recovered without it, and whether
+// its address has changed.
 const superviseInterval = 5 * time.Second
 
-// SuperviseIncarnation probes the other servers, and returns etcd.ErrSuperseded if one is in a later incarnation. It
-// returns nil when ctx is cancelled. It also calls fenceStrays. Probing is skipped while the complete callback reports
-// that all servers are in this incarnation.
+// SuperviseIncarnation periodically probes the other servers, and returns etcd.ErrSuperseded if the cluster was
+// restored or recovered without this one. It also halts any server that runs as a separate cluster after a rollback
+// (see fenceStrays). Probing is skipped while the callback reports that all servers are live members of this etcd
+// cluster. It returns nil when ctx is cancelled.
 func SuperviseIncarnation(ctx context.Context, l layout.Layout, complete func() bool) error {
 	if err := awaitSuperseded(ctx, l, complete); err != nil {
 		return fmt.Errorf("%w\n%s", err, etcdmember.RejoinAdvice)
@@ -44,7 +46,7 @@ func awaitSuperseded(ctx context.Context, l layout.Layout, complete func() bool)
 	return nil
 }
 
-// FollowAddress calls UpdateAddress until ctx is cancelled.
+// FollowAddress keeps this member's etcd peer URL in sync with the host's address until ctx is cancelled.
 func FollowAddress(ctx context.Context, c config.Config, store *etcd.Store, log *slog.Logger) {
 	for pause(ctx, superviseInterval) {
 		UpdateAddress(ctx, c, store, log)

@@ -14,7 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
-// quorumTimeout is how long a status request waits for a linearizable read. An election takes less than 2 s.
+// quorumTimeout is how long a status request waits for a linearizable read. It outlasts an etcd leader election, which
+// takes less than 2 s.
 const quorumTimeout = 3 * time.Second
 
 const noQuorum = "this server has no quorum and rejects writes: start the servers that are down, or reconnect them. If they are lost for good, run `proa recover` here"

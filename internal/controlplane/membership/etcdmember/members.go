@@ -50,14 +50,16 @@ func RemoveDeleted(ctx context.Context, store *etcd.Store, registry *servers.Reg
 		select {
 		case name := <-deleted:
 			remove(name)
-		case <-ticker.C: // for nodes that were deleted while no server was the leader
+		case <-ticker.C: // catch up on nodes that were deleted while no server was the leader
 			alive, _ := registry.Servers()
 			missing := slices.DeleteFunc(store.Members(), func(name string) bool {
 				_, err := nodes.Lister().Get(name)
 				return !apierrors.IsNotFound(err) || slices.ContainsFunc(alive, func(a servers.Server) bool { return a.Node == name })
 			})
 			for _, name := range missing {
-				if slices.Contains(suspects, name) { // wait for a second check: a rejoining server is a member shortly before it is live
+				// Remove a member only if it was missing twice in a row: a rejoining server becomes an etcd member
+				// shortly before it registers as live.
+				if slices.Contains(suspects, name) {
 					remove(name)
 				}
 			}

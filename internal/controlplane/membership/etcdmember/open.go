@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// RejoinAdvice is the next step for a server whose state is unusable.
+	// RejoinAdvice tells the user how to repair a server whose etcd data is unusable.
 	RejoinAdvice = "Run `proa token create --server` on a server of the current cluster, and the command that it prints on this host. " +
 		"That replaces the state here; volumes and images stay"
-	// RestartAdvice is the next step for a server whose running member has turned out to be outdated.
+	// RestartAdvice tells the user how to repair a server whose running etcd member has turned out to be outdated.
 	RestartAdvice = "Run `proa up` again, which copies the state from the other servers"
 )
 
@@ -38,7 +38,8 @@ func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.S
 // quorumNotice is how long a server waits for a quorum before it reports what the user can do.
 const quorumNotice = 15 * time.Second
 
-// Start is like Open, but adds no advice to errors. witnesses lists the peer URLs of running servers.
+// Start is like Open, but adds no advice to errors. The optional arguments are etcd peer URLs of running servers, which
+// are queried to detect a rollback of the local data.
 func Start(ctx context.Context, cfg config.Config, saved config.Cluster, witnesses ...string) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, saved)
 	if err != nil {

@@ -81,7 +81,8 @@ func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (
 	return port, store.ServePeers(listener)
 }
 
-// allowRejoin gives a stopped server a peer port. Without one, `proa join` treats it as a separate cluster.
+// allowRejoin saves an etcd peer port in a stopped server's configuration. Without that port, `proa join` would treat
+// the server as a separate cluster.
 func allowRejoin(l layout.Layout) error {
 	listener, _, err := assignPeerPort(l, &config.ClusterFile{Path: l.Cluster()})
 	if listener == nil {

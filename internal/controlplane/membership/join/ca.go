@@ -45,11 +45,12 @@ func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certifi
 }
 
 // verifyServers makes a transport verify servers with the CAs that the node trusts at the time of each handshake, and
-// reject a node that poses as the API server. The transport must not be shared; client-go shares none that has its own
-// dialer.
+// reject a node that poses as the API server. The transport must not be shared; client-go does not share transports
+// that have a custom dialer.
 func (m *Member) verifyServers(transport http.RoundTripper) http.RoundTripper {
 	if config, err := utilnet.TLSClientConfig(transport); err == nil && config != nil {
-		config.InsecureSkipVerify = true // RootCAs cannot change, so VerifyConnection does all checks
+		// Verify in VerifyConnection instead, because RootCAs cannot be updated after a CA rotation.
+		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(s tls.ConnectionState) error { return verifyServer(s.PeerCertificates, m.Pool()) }
 	}
 	return transport

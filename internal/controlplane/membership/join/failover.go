@@ -15,7 +15,7 @@ const (
 	// slowResponse is how long a request may go without a response before the server is checked. Heartbeats guarantee a
 	// request every 10 s, so the node fails over long before it is considered lost.
 	slowResponse = 3 * time.Second
-	// readyTimeout bounds a readiness check. A server without quorum takes 2 s to respond.
+	// readyTimeout bounds a readiness check. It allows for a server without quorum, which takes 2 s to respond.
 	readyTimeout = 3 * time.Second
 	// checkPause is the minimum time between checks, so that nodes add little load when all servers are slow.
 	checkPause = 5 * time.Second
@@ -27,7 +27,7 @@ type suspicion int
 const (
 	failed   suspicion = iota // a request got a server error or a slow response
 	diskFull                  // the server rejects writes, although it is ready
-	outdated                  // the server is in an earlier incarnation
+	outdated                  // the server's data predates a restore or recovery
 )
 
 var (
@@ -35,7 +35,8 @@ var (
 	errOutdated = errors.New("it has the state from before a restore or recovery")
 )
 
-// observe returns a transport that reports to supervise when the server fails requests.
+// observe returns a transport that triggers a health check of the current server when its responses are slow or
+// indicate a failure.
 func (s *servers) observe(next http.RoundTripper) http.RoundTripper {
 	return observedTransport{next, s}
 }

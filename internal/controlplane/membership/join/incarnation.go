@@ -20,14 +20,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
-// incarnationHeader carries the server's incarnation (see package etcd) in every API response. Older releases do not
-// send it.
+// incarnationHeader is the API response header with the server's incarnation, a number that increases with each etcd
+// restore or recovery. Older releases do not send it.
 const incarnationHeader = "Proa-Incarnation"
 
 // peerPortHeader carries the port of the server's etcd member, which a server that has lost its state needs to rejoin.
 const peerPortHeader = "Proa-Etcd-Port"
 
-// ServerHeader returns the response headers of a server in the given incarnation. peerPort is 0 if it has never had peers.
+// ServerHeader returns the API response headers that announce a server's incarnation (etcd restore generation) and etcd
+// peer port. The port is 0 if the server has never had peers.
 func ServerHeader(incarnation int64, peerPort uint16) http.Header {
 	return http.Header{incarnationHeader: {strconv.FormatInt(incarnation, 10)}, peerPortHeader: {strconv.Itoa(int(peerPort))}}
 }
@@ -37,7 +38,7 @@ func incarnationOf(resp *http.Response) (n int64, known bool) {
 	return n, err == nil
 }
 
-// latestIncarnation is the latest incarnation that a node has seen. It is kept in a file.
+// latestIncarnation is the highest incarnation (etcd restore generation) that a node has seen. It is kept in a file.
 type latestIncarnation struct {
 	path string
 
@@ -53,7 +54,8 @@ func openLatestIncarnation(path string) *latestIncarnation {
 	return l
 }
 
-// admit rejects a response from an earlier incarnation, and records a later incarnation.
+// admit returns an error if the response comes from a server whose data predates the latest etcd restore or recovery
+// that this node has seen. If the response shows a later one, admit records it.
 func (l *latestIncarnation) admit(resp *http.Response) error {
 	n, known := incarnationOf(resp)
 	l.mu.Lock()
@@ -65,7 +67,8 @@ func (l *latestIncarnation) admit(resp *http.Response) error {
 			"or, to return this node to that state, remove %s and restart proa here", l.path)
 	case n > l.n:
 		l.n = n
-		_ = atomicfile.Write(l.path, fmt.Appendln(nil, n), 0o600) // a full disk must not disconnect the node
+		// Ignore write errors, so that a full disk does not disconnect the node.
+		_ = atomicfile.Write(l.path, fmt.Appendln(nil, n), 0o600)
 	}
 	return nil
 }
@@ -75,7 +78,7 @@ type Sighting struct {
 	Addr        string // HOST:PORT
 	Ready       bool   // the server is serving, which requires quorum
 	Incarnation int64
-	Epoch       uint // epoch of the server's keyring
+	Epoch       uint // the server's key rotation counter; see pki.StageOf
 	PeerPort    int  // peer port of the server's etcd member; 0 if unknown
 }
 
@@ -124,7 +127,7 @@ func sight(ctx context.Context, transport http.RoundTripper, addr string) (s Sig
 	defer resp.Body.Close()
 	incarnation, _ := incarnationOf(resp)
 	peerPort, _ := strconv.Atoi(resp.Header.Get(peerPortHeader))        // older releases do not send it
-	epoch, _ := strconv.ParseUint(resp.Header.Get(epochHeader), 10, 32) // absent before the first rotation
+	epoch, _ := strconv.ParseUint(resp.Header.Get(epochHeader), 10, 32) // absent before the first key rotation
 	return Sighting{Addr: addr, Epoch: uint(epoch), Ready: resp.StatusCode == http.StatusOK, Incarnation: incarnation, PeerPort: peerPort}, resp.StatusCode == http.StatusUnauthorized
 }
 

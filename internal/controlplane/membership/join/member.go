@@ -121,7 +121,7 @@ func (m *Member) loadCA(ctx context.Context) error {
 	}
 	m.cas.Store(cas)
 	// A key rotation changes the hash, so accept an unknown hash if the server verifies against the saved CAs. Skip the
-	// check without a token, because a systemd unit keeps its original --ca-hash.
+	// check without a token, because a systemd unit keeps passing its original, possibly outdated --ca-hash.
 	if hash := m.config.CAHash; hash == "" || m.config.Token == "" || cas.has(hash) || responded(ready(ctx, ServerConfig(m.config.Server, cas.pem))) {
 		return nil
 	}

@@ -28,7 +28,8 @@ func Provision(dir, node string, keys pki.Keyring) error {
 		return err
 	}
 	if current, _ := os.Readlink(m.client.CurrentPath()); previous != "" && filepath.Base(current) != filepath.Base(previous) {
-		_ = os.Remove(filepath.Join(dir, filepath.Base(previous))) // the store would keep one file per start
+		// Remove the previous certificate, or one file would accumulate at every start.
+		_ = os.Remove(filepath.Join(dir, filepath.Base(previous)))
 	}
 	trust := keys.Trust()
 	if stored, _ := os.ReadFile(m.caPath()); bytes.Equal(stored, trust.CAs) {
@@ -37,7 +38,8 @@ func Provision(dir, node string, keys pki.Keyring) error {
 	return m.saveTrust(trust)
 }
 
-// saveTrust stores the network ID and then the CAs. The order matters, because the ID cannot be derived from rotated CAs.
+// saveTrust stores the tunnel's network ID and then the CAs. In the opposite order, a crash could lose the ID, which
+// can be derived only from the cluster's first CA.
 func (m *Member) saveTrust(trust pki.Trust) error {
 	if err := atomicfile.Write(m.networkPath(), fmt.Appendln(nil, trust.Network), 0o600); err != nil {
 		return err

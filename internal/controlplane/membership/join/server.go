@@ -39,8 +39,8 @@ func CutServerToken(token string) (bootstrap, key string) {
 	return parts[0] + "." + parts[1], parts[2]
 }
 
-// OfferSettings stores a new server's settings, encrypted for the holder of the returned token. bootstrap is the Secret
-// of a bootstrap token; the settings are garbage-collected with it.
+// OfferSettings stores the settings for a new server in an encrypted Secret, and returns the join token that decrypts
+// them. That Secret is owned by the given bootstrap token's Secret, and is garbage-collected with it.
 func OfferSettings(ctx context.Context, api kubernetes.Interface, bootstrap *v1.Secret, token string, settings []byte) (serverToken string, err error) {
 	id, _, _ := strings.Cut(token, ".")
 	key := rand.Text()

@@ -33,7 +33,7 @@ type servers struct {
 	given string
 
 	connections *connrotation.ConnectionTracker // tracks the connections opened by dial
-	suspicions  chan suspicion                  // buffers one report until supervise handles it
+	suspicions  chan suspicion                  // holds one pending request for a health check
 	latest      *latestIncarnation
 	epoch       seenEpoch
 

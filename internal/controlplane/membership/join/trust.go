@@ -26,11 +26,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// epochHeader carries the epoch of the server's keyring in every API response, so that nodes learn of a key rotation from
-// their heartbeats. It is absent before the first rotation.
+// epochHeader carries the server's key rotation counter (pki.Keyring.Epoch) in every API response, so that nodes learn
+// of a key rotation from their heartbeats. It is absent before the first rotation.
 const epochHeader = "Proa-Keys"
 
-// WithEpoch wraps a function that returns response headers, adding the epoch of the server's keyring.
+// WithEpoch wraps a function that returns response headers, adding the server's key rotation counter
+// (pki.Keyring.Epoch).
 func WithEpoch(header func() http.Header, epoch func() uint) func() http.Header {
 	return func() http.Header {
 		h := header()
@@ -45,7 +46,7 @@ func WithEpoch(header func() http.Header, epoch func() uint) func() http.Header 
 // certificateCacheTime is how long client-go keeps using a certificate file's previous content.
 const certificateCacheTime = time.Second
 
-// seenEpoch tracks the most recent value of epochHeader in API responses.
+// seenEpoch tracks the most recent key rotation counter (epochHeader) in API responses.
 type seenEpoch struct {
 	mu      sync.Mutex
 	value   string
@@ -154,7 +155,7 @@ func (m *Member) fetchTrust(ctx context.Context, api kubernetes.Interface) (trus
 
 func (m *Member) networkPath() string { return filepath.Join(m.config.Dir, "network-id") }
 
-// NetworkID returns the cluster's pki.NetworkID.
+// NetworkID returns the number that identifies the cluster's tunnels between nodes; see pki.NetworkID.
 func (m *Member) NetworkID() uint32 {
 	var id *uint32
 	if err := atomicfile.ReadJSON(m.networkPath(), &id); err != nil || id == nil { // the keys were never rotated
