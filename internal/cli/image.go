@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/usersession"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images"
@@ -113,7 +114,7 @@ are used for this pull. They are not stored, but every pod can use the image.`,
 		}
 		var login *images.Auth
 		if creds == "" {
-			login = dockerLogin(cmd.Context(), cmd.ErrOrStderr(), args[0])
+			login = usersession.DockerLogin(cmd.Context(), cmd.ErrOrStderr(), args[0])
 		}
 		return stores.run(cmd, withImages, args[0], func(m images.Manager, progress func(images.Progress)) ([]string, error) {
 			opts := opts

@@ -14,6 +14,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/cluster/usersession"
 	"github.com/proa-project/proa/internal/runtime/engine"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -69,7 +70,7 @@ func callersEngines(only string) (engines []engine.Engine, err error) {
 			continue
 		}
 		if os.Geteuid() == 0 && user.Owner.UID != 0 {
-			engines = append(engines, engine.Engine{Binary: binary, AsUser: func(cmd *exec.Cmd) { dropTo(cmd, user) }})
+			engines = append(engines, engine.Engine{Binary: binary, AsUser: func(cmd *exec.Cmd) { usersession.DropTo(cmd, user) }})
 		}
 		engines = append(engines, engine.Engine{Binary: binary})
 	}

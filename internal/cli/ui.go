@@ -13,6 +13,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/cluster/usersession"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/diagnose/ui"
 	"github.com/proa-project/proa/internal/diagnose/why"
@@ -100,7 +101,7 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	url := server.URL(l)
 	fmt.Fprintln(cmd.OutOrStdout(), url)
 	fmt.Fprintln(cmd.ErrOrStderr(), "This URL works only once. Press Ctrl-C to stop.")
-	closeBrowser := openBrowser(url)
+	closeBrowser := usersession.OpenBrowser(url)
 	defer closeBrowser()
 	return server.Serve(cmd.Context(), l)
 }

@@ -97,11 +97,12 @@ var procedures = map[string]struct{ why, imports string }{
 	"cluster/datadir": {"a rootless cluster has other defaults, and the container image no image cache", "cluster/container cluster/rootless runtime"},
 	"cluster/userconfig": {"it writes kubeconfigs that name the servers and have registered credentials",
 		"cluster/control cluster/datadir cluster/kubeconfig controlplane/credentials controlplane/membership/join"},
-	"cluster/inventory":  {"it finds clusters by their names, in the host's list and in kubeconfigs", "cluster/datadir cluster/host cluster/kubeconfig"},
-	"cluster/connect":    {"it reaches nodes, also with the caller's kubeconfig, and fails over to another server", "cluster/control cluster/datadir cluster/kubeconfig controlplane/membership/join"},
-	"cluster/safemode":   {"it describes itself in the status", "cluster/control cluster/datadir"},
-	"cluster/quickstart": {"it imports its image, which is next to the keeper", "cluster/binaries runtime"},
-	"cluster/binaries":   {"a rootless cluster has another cache directory and user IDs", "cluster/datadir cluster/rootless"},
+	"cluster/usersession": {"it runs as the invoking user, and reads that user's registry credentials", "cluster/userconfig runtime"},
+	"cluster/inventory":   {"it finds clusters by their names, in the host's list and in kubeconfigs", "cluster/datadir cluster/host cluster/kubeconfig"},
+	"cluster/connect":     {"it reaches nodes, also with the caller's kubeconfig, and fails over to another server", "cluster/control cluster/datadir cluster/kubeconfig controlplane/membership/join"},
+	"cluster/safemode":    {"it describes itself in the status", "cluster/control cluster/datadir"},
+	"cluster/quickstart":  {"it imports its image, which is next to the keeper", "cluster/binaries runtime"},
+	"cluster/binaries":    {"a rootless cluster has another cache directory and user IDs", "cluster/datadir cluster/rootless"},
 
 	"cluster/template": {"it copies what each component stores, and runs the copy in an enclave", `cluster/backup cluster/cleanup cluster/control cluster/datadir
 		cluster/enclave cluster/host cluster/rootless controlplane/apiserver controlplane/etcd network/podnet runtime`},

@@ -1,4 +1,4 @@
-package cli
+package usersession
 
 import (
 	"os"
@@ -22,7 +22,7 @@ func TestBrowserGetsAFile(t *testing.T) {
 	t.Setenv("HOME", home)
 	t.Setenv("SUDO_UID", "")
 	t.Setenv("DISPLAY", ":0")
-	done := openBrowser("http://127.0.0.1:1/?token=secret")
+	done := OpenBrowser("http://127.0.0.1:1/?token=secret")
 	var arguments []byte
 	for deadline := time.Now().Add(time.Minute); len(arguments) == 0 && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		arguments, _ = os.ReadFile(filepath.Join(home, "arguments"))

@@ -1,4 +1,4 @@
-package cli
+package usersession
 
 import (
 	"fmt"
@@ -10,13 +10,13 @@ import (
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 )
 
-// openBrowser opens a URL in the user's browser if there is a graphical session. The caller
+// OpenBrowser opens a URL in the user's browser if there is a graphical session. The caller
 // must call the returned function when the URL is no longer served.
 //
 // The URL contains a secret, and command-line arguments are visible to all users of the host, so the browser is given a
 // file that redirects to the URL. The file is a non-hidden file in the home directory, because sandboxed browsers
 // cannot read other locations.
-func openBrowser(url string) (done func()) {
+func OpenBrowser(url string) (done func()) {
 	done = func() {}
 	if os.Getenv("DISPLAY") == "" && os.Getenv("WAYLAND_DISPLAY") == "" {
 		return done
@@ -31,12 +31,11 @@ func openBrowser(url string) (done func()) {
 		return done
 	}
 	open := exec.Command(opener, path)
-	open.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // keep Ctrl-C from reaching the browser
-	if os.Getuid() != user.Owner.UID {                    // browsers don't run as root
-		open.Env = append(os.Environ(), "HOME="+user.Home, fmt.Sprintf("XDG_RUNTIME_DIR=/run/user/%d", user.Owner.UID),
-			fmt.Sprintf("DBUS_SESSION_BUS_ADDRESS=unix:path=/run/user/%d/bus", user.Owner.UID))
-		open.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(user.Owner.UID), Gid: uint32(user.Owner.GID)}
+	open.SysProcAttr = &syscall.SysProcAttr{}
+	if os.Getuid() != user.Owner.UID { // browsers don't run as root
+		DropTo(open, user)
 	}
+	open.SysProcAttr.Setsid = true // keep Ctrl-C from reaching the browser
 	if open.Start() == nil {
 		go func() { _ = open.Wait() }() // xdg-open may not exit until the browser does
 	}
