@@ -73,14 +73,13 @@ func (e Eviction) Create(ctx context.Context, name string, obj runtime.Object, c
 		if pod, err = e.get(ctx, name); err != nil {
 			return err
 		}
-		if !needsNoBudget(pod) {
+		if done = needsNoBudget(pod); !done {
 			return nil
 		}
 		use := options
 		if !pinned && pod.Status.Phase == corev1.PodPending && pod.DeletionTimestamp.IsZero() {
 			use = withResourceVersion(options, pod.ResourceVersion) // fail the delete if the pod changed since it was read; it may now be ready
 		}
-		done = true
 		return e.delete(ctx, name, use)
 	})
 	if err != nil {
