@@ -150,6 +150,9 @@ func (c *controller) act(ctx context.Context, ds *appsv1.DaemonSet, s step, curr
 	for _, e := range s.events {
 		c.recorder.Event(ds, e.kind, e.reason, e.message)
 	}
+	if len(s.failed) > 0 {
+		c.backoff.GC()
+	}
 	for _, node := range s.failed {
 		c.backoff.Next(backoffKey(ds, node), c.clock.Now())
 	}

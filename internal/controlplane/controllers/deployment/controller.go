@@ -61,7 +61,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		return c.deployments.Deployments(namespace).Get(name)
 	}, c.reconcile))
 	c.loop.WaitFor(pods)
-	if err := c.loop.WatchOwners(deployments.Informer(), c.latest.Forget); err != nil {
+	if err := c.loop.WatchOwners(deployments.Informer(), c.latest.Forget, c.recentWrites.Forget); err != nil {
 		return nil, err
 	}
 	return c.loop, c.loop.WatchChanges(sets.Informer(), podcontrol.OwnerKeys(Kind.GroupKind(), c.matchingKeys))
