@@ -37,7 +37,7 @@ func TestCredentialsAreScrubbedFromText(t *testing.T) {
 	if got := scrub(harmless); got != harmless {
 		t.Errorf("%s became %s", harmless, got)
 	}
-	if shown, _ := splitFlags([]string{"--token", "hidden", "--manifest-url-header=a:hidden", "--max-pods=7"}); strings.Contains(strings.Join(shown, " "), "hidden") || shown[3] != "--max-pods=7" {
+	if shown, _ := splitFlags([]string{"--token", "hidden", "--manifest-url-header=a:hidden", "--max-pods=7", "--manifest-url=https://pods.example/hidden"}); strings.Contains(strings.Join(shown, " "), "hidden") || shown[3] != "--max-pods=7" {
 		t.Errorf("flags: %v", shown)
 	}
 }

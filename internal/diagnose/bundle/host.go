@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -83,7 +84,7 @@ func splitFlags(args []string) (shown, hidden []string) {
 	valueFollows := false
 	for _, arg := range args {
 		name, value, inline := strings.Cut(arg, "=")
-		secret := name == "--token" || name == "--manifest-url-header"
+		secret := name == "--token" || strings.HasPrefix(name, "--") && settings.IsSecret(name[2:])
 		switch {
 		case valueFollows:
 			arg, hidden = redacted, append(hidden, arg)
