@@ -80,6 +80,9 @@ func (s WebhookServer) redirect(value any, ca string) (found bool) {
 		}
 	case map[string]any:
 		for key, item := range v {
+			if key == "openAPIV3Schema" { // a CRD may define a property named clientConfig
+				continue
+			}
 			config, isMap := item.(map[string]any)
 			if key != "clientConfig" || !isMap {
 				found = s.redirect(item, ca) || found
