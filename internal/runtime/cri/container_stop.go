@@ -49,7 +49,7 @@ func (s *Service) stopGracefully(ctx context.Context, c *container, timeout time
 	if c.signalled.Swap(true) {
 		return c.awaitExit(ctx, timeout)
 	}
-	exited, err := s.signal(ctx, c, stopSignal(c.record.Config, c.record.StopSignal), false)
+	exited, err := s.signal(ctx, c, stopSignal(s.configOf(c), c.record.StopSignal), false)
 	if err != nil {
 		c.signalled.Store(false)
 	}

@@ -110,13 +110,13 @@ func (s *Service) listMetrics(ctx context.Context) ([]*runtimeapi.PodSandboxMetr
 
 func (s *Service) metricsOfPod(sb *sandbox, now time.Time) []*runtimeapi.Metric {
 	s.mu.Lock()
-	pid := sb.status.PID
+	pid, group := sb.status.PID, sb.status.Cgroup
 	s.mu.Unlock()
 	if pid == 0 || hostNetwork(sb.config()) {
 		return nil
 	}
 	m := sb.config().Metadata
-	labels := []string{"POD", sb.status.Cgroup, "", sb.id, m.GetNamespace(), m.GetName()}
+	labels := []string{"POD", group, "", sb.id, m.GetNamespace(), m.GetName()}
 	return metricsFrom(podMetrics(), &reading{links: readLinks(pid)}, labels, now)
 }
 

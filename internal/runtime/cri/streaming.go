@@ -177,8 +177,8 @@ func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 	if err != nil {
 		return err
 	}
-	if tty != c.record.Config.Tty {
-		return newError(codes.InvalidArgument, "attach: the container has tty=%t, but the request has tty=%t", c.record.Config.Tty, tty)
+	if tty != st.s.configOf(c).Tty {
+		return newError(codes.InvalidArgument, "attach: the container has tty=%t, but the request has tty=%t", st.s.configOf(c).Tty, tty)
 	}
 	session, err := st.s.cfg.Keeper.Attach(ctx, c.id)
 	if err != nil {
@@ -194,7 +194,7 @@ func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 		go func() {
 			_, _ = idlecopy.Copy(stdin, in)
 			stdin.Close()
-			if !c.record.Config.StdinOnce || tty {
+			if !st.s.configOf(c).StdinOnce || tty {
 				closed()
 			}
 		}()

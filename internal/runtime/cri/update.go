@@ -41,8 +41,15 @@ func (s *Service) UpdateContainerResources(ctx context.Context, req *runtimeapi.
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c.record = record
+	c.record.Config = record.Config // the other fields are immutable, and are read without the lock
 	return &runtimeapi.UpdateContainerResourcesResponse{}, nil
+}
+
+// configOf returns a container's current configuration. The caller must not hold s.mu.
+func (s *Service) configOf(c *container) *runtimeapi.ContainerConfig {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return c.record.Config
 }
 
 // merge returns old, overridden by the fields that are set in change.

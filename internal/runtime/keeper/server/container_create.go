@@ -179,6 +179,9 @@ func (s *Server) watchInit(c *containerEntry, sb *sandboxEntry, pid int) error {
 // storeDescriptors saves copies of the container's descriptors in the sandbox's FDStore, so that they survive a crash
 // of this process. Errors are only logged, because the container can run without the copies.
 func (s *Server) storeDescriptors(c *containerEntry, sb *sandboxEntry) {
+	if sb.fds == nil { // the store could not be reopened after a restart
+		return
+	}
 	put := func(name string, f *os.File) {
 		if f == nil {
 			return
