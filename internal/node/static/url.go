@@ -111,12 +111,15 @@ func (p *urlSource) get(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxManifestBytes))
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxManifestBytes+1))
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("status %s", resp.Status)
+	}
+	if len(data) > maxManifestBytes {
+		return nil, fmt.Errorf("the response is larger than %d MiB", maxManifestBytes>>20)
 	}
 	return data, nil
 }
