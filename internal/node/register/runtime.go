@@ -66,6 +66,16 @@ func joinProblems(problems []error) error {
 	return errors.New(text + "]")
 }
 
+// RecursiveReadOnly reports whether a runtime handler supports recursive read-only mounts. Until the runtime has
+// reported its features, it returns true, so that a mount fails instead of silently leaving submounts writable.
+func (r *Registrar) RecursiveReadOnly(handler string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state.Features == nil || slices.ContainsFunc(r.state.Handlers, func(h v1.NodeRuntimeHandler) bool {
+		return h.Name == handler && h.Features != nil && *h.Features.RecursiveReadOnlyMounts
+	})
+}
+
 func runtimeHandlers(handlers []*runtimeapi.RuntimeHandler) []v1.NodeRuntimeHandler {
 	var out []v1.NodeRuntimeHandler
 	for _, h := range handlers {

@@ -108,6 +108,8 @@ func checkMode(pod *v1.Pod, name string, volume *v1.PersistentVolume) error {
 
 // reserve creates the directory that marks the PersistentVolume as used by the pod.
 func (m *Manager) reserve(v *podVolume) error {
+	m.reserving.Lock()
+	defer m.reserving.Unlock()
 	used, err := m.usedByOthers(v.dir)
 	if err != nil {
 		return err

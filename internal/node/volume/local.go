@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,6 +94,11 @@ func (l local) mountDevice(v *podVolume, target string) error {
 		return err
 	}
 	mounter := mount.NewSafeFormatAndMount(mount.NewWithoutSystemd(""), exec.New())
+	if v.readOnly {
+		if format, err := mounter.GetDiskFormat(l.path); err != nil || format == "" {
+			return cmp.Or(err, fmt.Errorf("%s has no file system, and a read-only volume is never formatted", l.path))
+		}
+	}
 	return mounter.FormatAndMount(l.path, target, l.fsType, v.persistent.Spec.MountOptions)
 }
 

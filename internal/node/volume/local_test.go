@@ -154,3 +154,11 @@ func TestLocalVolumesGrow(t *testing.T) {
 		t.Errorf("the claim has %s, and waits for %v", got, now.Status.AllocatedResourceStatuses)
 	}
 }
+
+func TestReadOnlyLocalVolumeIsNotFormatted(t *testing.T) {
+	claim, volume := claimFor("data", v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: blockDevice(t)}})
+	pod := podWith(volumeOf("data", v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data", ReadOnly: true}}))
+	if err := newRig(t, claim, volume).m.Setup(t.Context(), pod); err == nil || !strings.Contains(err.Error(), "never formatted") {
+		t.Errorf("a blank device in a read-only claim: %v", err)
+	}
+}

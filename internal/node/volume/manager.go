@@ -70,6 +70,8 @@ type Manager struct {
 	queue   workqueue.TypedRateLimitingInterface[types.UID]
 	tasks   sync.WaitGroup // tracks republish goroutines
 
+	reserving sync.Mutex // makes the ReadWriteOncePod check and the reservation atomic
+
 	mu    sync.Mutex
 	pods  map[types.UID]*podState
 	users map[Ref]map[types.UID]bool

@@ -44,8 +44,11 @@ func (o *objects) acquire(ref Ref) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if s := o.held[ref]; s != nil {
-		s.users++
-		return
+		if cached, _ := s.list(); s.users > 0 || !slices.ContainsFunc(cached, immutable) {
+			s.users++
+			return
+		}
+		s.cancel() // an immutable object is no longer watched, and it may have been recreated since its last use
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &objectStore{ref: ref, users: 1, cancel: cancel, changed: o.changed, items: map[string]runtime.Object{}}
