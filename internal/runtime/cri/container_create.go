@@ -183,7 +183,7 @@ func (m *containerCreation) input(ctx context.Context, img Image, rootfs string)
 			ResolvConf: filepath.Join(etc, "resolv.conf"), Hostname: filepath.Join(etc, "hostname"), Hosts: filepath.Join(etc, "hosts"),
 		},
 	}
-	steps := []func(context.Context, *spec.Input) error{m.users, m.mounts, m.imageVolumes, m.devices, m.cgroupOptions, m.seccomp, m.appArmor, m.target}
+	steps := []func(context.Context, *spec.Input) error{m.users, chownEtc, m.mounts, m.imageVolumes, m.devices, m.cgroupOptions, m.seccomp, m.appArmor, m.target}
 	for _, step := range steps {
 		if err := step(ctx, &in); err != nil {
 			return in, err
@@ -198,6 +198,18 @@ func (m *containerCreation) users(_ context.Context, in *spec.Input) (err error)
 	}
 	in.Group, err = readRootfsFile(in.Rootfs, "/etc/group")
 	return err
+}
+
+// chownEtc gives the pod's /etc files to the root user of its user namespace, if the kernel cannot ID-map the tmpfs that
+// holds them.
+func chownEtc(_ context.Context, in *spec.Input) error {
+	sb := &in.Sandbox
+	if len(sb.UIDMappings) == 0 || handlerFeatures().UserNamespaces {
+		return nil
+	}
+	sb.EtcChowned = true
+	uid, gid := hostRoot(sb.UIDMappings), hostRoot(sb.GIDMappings)
+	return errors.Join(os.Lchown(sb.ResolvConf, uid, gid), os.Lchown(sb.Hostname, uid, gid), os.Lchown(sb.Hosts, uid, gid))
 }
 
 func (m *containerCreation) mounts(ctx context.Context, in *spec.Input) error {

@@ -54,6 +54,7 @@ type Sandbox struct {
 	UIDMappings, GIDMappings           []specs.LinuxIDMapping
 	Shm                                string // directory of the pod's /dev/shm; "" = the host's
 	ResolvConf, Hostname, Hosts        string // files mounted below /etc; "" = none
+	EtcChowned                         bool   // those files belong to the pod's root user, so their mounts are not ID-mapped
 }
 
 // SELinuxLabels holds full contexts, such as "system_u:system_r:container_t:s0:c1,c2". Process labels the processes of an

@@ -102,12 +102,14 @@ func podMounts(in *Input) []specs.Mount {
 	for _, f := range []struct{ at, source string }{
 		{"/etc/hostname", in.Sandbox.Hostname}, {"/etc/hosts", in.Sandbox.Hosts}, {"/etc/resolv.conf", in.Sandbox.ResolvConf},
 	} {
-		if f.source != "" {
-			mounts = append(mounts, specs.Mount{
-				Destination: f.at, Type: "bind", Source: f.source, Options: []string{"rbind", "rprivate", write},
-				UIDMappings: in.Sandbox.UIDMappings, GIDMappings: in.Sandbox.GIDMappings,
-			})
+		if f.source == "" {
+			continue
 		}
+		mount := specs.Mount{Destination: f.at, Type: "bind", Source: f.source, Options: []string{"rbind", "rprivate", write}}
+		if !in.Sandbox.EtcChowned {
+			mount.UIDMappings, mount.GIDMappings = in.Sandbox.UIDMappings, in.Sandbox.GIDMappings
+		}
+		mounts = append(mounts, mount)
 	}
 	return mounts
 }
