@@ -85,7 +85,8 @@ func (s *system) agentProblem(ctx context.Context) error {
 func (s *system) replica() apiserver.Replica {
 	store := s.controlPlane.etcd.get()
 	epoch := func() uint { return s.controlPlane.credentials.get().Keyring().Epoch }
-	return apiserver.Replica{Header: join.WithEpoch(join.CachedServerHeader(store.Incarnation(), store.SharedPeerPort), epoch), Connected: store.Connected}
+	header := join.WithSolitary(join.CachedServerHeader(store.Incarnation(), store.PeerPort), store.Solitary)
+	return apiserver.Replica{Header: join.WithEpoch(header, epoch), Connected: store.Connected}
 }
 
 // addServerHealth adds the health of all servers to st, if this server is ready and has peers.

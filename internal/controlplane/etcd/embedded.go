@@ -23,7 +23,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/proa-project/proa/internal/sys/filelock"
-	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 const (
@@ -134,8 +133,11 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	s := &Store{dir: c.Dir, limit: c.limit, log: c.logger(), peers: c.Peers, incarnation: incarnation}
 	s.running, s.end = context.WithCancelCause(context.Background())
 	s.witness = newWitness(c, s.Halt)
-	s.solitary.Store(fspath.Exists(solitaryPath(c.Dir)))
-	if err := s.launch(ctx, c, log.WithOptions(zap.WithPanicHook(lostLogHook(s.haltStuck)), s.streams.reconnectInactivePeers())); err != nil {
+	s.solitary.Store(IsSolitary(c.Dir))
+	if err = s.launch(ctx, c, log.WithOptions(zap.WithPanicHook(lostLogHook(s.haltStuck)), s.streams.reconnectInactivePeers())); err == nil {
+		err = s.clearStaleSolitary()
+	}
+	if err != nil {
 		if s.member != nil && !s.stuck.Load() {
 			s.member.HardStop()
 		}

@@ -12,7 +12,7 @@ const solitaryFile = "solitary"
 
 func solitaryPath(dir string) string { return filepath.Join(memberDir(dir), solitaryFile) }
 
-// MarkSolitary records that the embedded member has never had peers, so that SharedPeerPort stays 0 until one joins. Call
+// MarkSolitary records that the embedded member has never had peers, so that Solitary returns true until one joins. Call
 // it before saving the first peer port. It does nothing if the member already has a peer port.
 func (s *Store) MarkSolitary() error {
 	if s.member == nil || s.PeerPort() != 0 {
@@ -31,14 +31,16 @@ func (s *Store) clearSolitary() error {
 	return nil
 }
 
-// SharedPeerPort is like PeerPort, but returns 0 if the member has never had peers.
-func (s *Store) SharedPeerPort() uint16 {
-	// Count the members too, because an older release adds members without removing the mark.
-	if s.solitary.Load() && len(s.member.Cluster().Members()) == 1 {
-		return 0
-	}
-	return s.PeerPort()
-}
+// Solitary reports whether the member has a peer port, but has never had peers.
+func (s *Store) Solitary() bool { return s.solitary.Load() }
 
-// HasMetPeers reports whether the member whose state is in dir has ever exchanged log indexes with another member.
-func HasMetPeers(dir string) bool { return fspath.Exists(filepath.Join(memberDir(dir), witnessFile)) }
+// IsSolitary is like Store.Solitary, for the state in dir.
+func IsSolitary(dir string) bool { return fspath.Exists(solitaryPath(dir)) }
+
+// clearStaleSolitary removes the mark if an older release, which does not know it, has added members.
+func (s *Store) clearStaleSolitary() error {
+	if len(s.member.Cluster().Members()) > 1 {
+		return s.clearSolitary()
+	}
+	return nil
+}

@@ -32,7 +32,7 @@ func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) h
 			http.Error(w, "only POST is allowed", http.StatusMethodNotAllowed)
 		case !ok || !slices.Contains(caller.GetGroups(), user.SystemPrivilegedGroup):
 			http.Error(w, "only a server can fence another", http.StatusForbidden)
-		case store.SharedPeerPort() != 0:
+		case store.PeerPort() != 0 && !store.Solitary():
 			http.Error(w, "this server has peers", http.StatusConflict)
 		default:
 			if err := fence(store, openToPeers); err != nil {
@@ -58,14 +58,14 @@ func fence(store *etcd.Store, openToPeers func() (port int, err error)) error {
 // servers, the rollback of one leaves the other without a quorum, but with the only copy of the later writes.
 func fenceStrays(ctx context.Context, l layout.Layout, seen []join.Sighting) {
 	own, err := etcd.Incarnation(l.Etcd())
-	// Without the HasMetPeers check, a copy of a single server would fence its original.
-	if err != nil || !etcd.HasState(l.Etcd()) || !etcd.HasMetPeers(l.Etcd()) || config.PeekCluster(l).EtcdPort == 0 {
+	// Without the IsSolitary check, a copy of a single server would fence its original.
+	if err != nil || !etcd.HasState(l.Etcd()) || etcd.IsSolitary(l.Etcd()) || config.PeekCluster(l).EtcdPort == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	for _, s := range seen {
-		if !s.Ready || s.PeerPort != 0 || s.Incarnation != own {
+		if !s.Ready || s.PeerPort != 0 && !s.Solitary || s.Incarnation != own {
 			continue
 		}
 		api, err := adminAt(l, "https://"+s.Addr)

@@ -28,9 +28,24 @@ const incarnationHeader = "Proa-Incarnation"
 const peerPortHeader = "Proa-Etcd-Port"
 
 // ServerHeader returns the API response headers that announce a server's incarnation (etcd restore generation) and etcd
-// peer port. The port is 0 if the server has never had peers.
+// peer port. The port is 0 if the server accepts no peers.
 func ServerHeader(incarnation int64, peerPort uint16) http.Header {
 	return http.Header{incarnationHeader: {strconv.FormatInt(incarnation, 10)}, peerPortHeader: {strconv.Itoa(int(peerPort))}}
+}
+
+// solitaryHeader is sent by a server that has an etcd peer port, but has never had peers.
+const solitaryHeader = "Proa-Solitary"
+
+// WithSolitary wraps a function that returns response headers, adding solitaryHeader while the callback returns true.
+func WithSolitary(header func() http.Header, solitary func() bool) func() http.Header {
+	return func() http.Header {
+		h := header()
+		if solitary() {
+			h = h.Clone()
+			h.Set(solitaryHeader, "true")
+		}
+		return h
+	}
 }
 
 func incarnationOf(resp *http.Response) (n int64, known bool) {
@@ -80,6 +95,7 @@ type Sighting struct {
 	Incarnation int64
 	Epoch       uint // the server's key rotation counter; see pki.StageOf
 	PeerPort    int  // peer port of the server's etcd member; 0 if unknown
+	Solitary    bool // the server has a peer port, but has never had peers
 }
 
 // Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those
@@ -128,7 +144,10 @@ func sight(ctx context.Context, transport http.RoundTripper, addr string) (s Sig
 	incarnation, _ := incarnationOf(resp)
 	peerPort, _ := strconv.Atoi(resp.Header.Get(peerPortHeader))        // older releases do not send it
 	epoch, _ := strconv.ParseUint(resp.Header.Get(epochHeader), 10, 32) // absent before the first key rotation
-	return Sighting{Addr: addr, Epoch: uint(epoch), Ready: resp.StatusCode == http.StatusOK, Incarnation: incarnation, PeerPort: peerPort}, resp.StatusCode == http.StatusUnauthorized
+	return Sighting{
+		Addr: addr, Epoch: uint(epoch), Ready: resp.StatusCode == http.StatusOK, Incarnation: incarnation,
+		PeerPort: peerPort, Solitary: resp.Header.Get(solitaryHeader) != "",
+	}, resp.StatusCode == http.StatusUnauthorized
 }
 
 // withProbeCert returns a transport with a client certificate of the CA in dir, for servers that reject anonymous
