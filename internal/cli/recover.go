@@ -11,6 +11,7 @@ import (
 
 func newRecover(findCluster clusterFinder) *cobra.Command {
 	var force bool
+	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from a permanent loss of quorum",
@@ -20,11 +21,11 @@ The server continues with its own copy of the state, and pods keep running. Writ
 that reached only the lost servers are gone. To bring another server back, join it
 again with a token from "proa token create --server"; its volumes are kept.
 
-The command is rejected while another server responds, unless --force is set.`,
+The command is rejected while another server responds, unless --force is set.
+A server that is running without systemd restarts without it.`,
 		Example: "  proa recover",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c := config.Config{}
 			var err error
 			if c.Layout, err = findCluster(); err != nil {
 				return err
@@ -32,7 +33,9 @@ The command is rejected while another server responds, unless --force is set.`,
 			if os.Geteuid() != 0 {
 				return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), c)
 			}
-			c.NoService = lifecycle.RunsDetached(c.Layout)
+			if !cmd.Flags().Changed("service") {
+				c.NoService = lifecycle.RunsDetached(c.Layout)
+			}
 			args, err := lifecycle.PrepareRecovery(cmd.Context(), cmd.ErrOrStderr(), c.Layout, force)
 			if err != nil {
 				return err
@@ -41,5 +44,6 @@ The command is rejected while another server responds, unless --force is set.`,
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "recover even if other servers are running; they stop, and writes that only they have are lost")
+	serviceFlag(cmd.Flags(), &c)
 	return cmd
 }
