@@ -98,7 +98,7 @@ func (s secrets) addHost(l layout.Layout, pid int) {
 	}
 	_, hidden := splitFlags(process.Arguments(pid))
 	passed, _ := settings.Load(settings.SecretsPath(l))
-	for _, value := range append(hidden, passed["manifest-url-header"]...) {
+	for _, value := range slices.Concat(hidden, passed["manifest-url"], passed["manifest-url-header"]) {
 		for _, word := range strings.FieldsFunc(value, func(r rune) bool { return r == ':' || r == ',' || r == ' ' }) {
 			s.add(word)
 		}
