@@ -1,13 +1,23 @@
 package memory
 
-import "runtime/debug"
+import (
+	"runtime/debug"
+	"sync"
+	"time"
+)
 
 // startupGCPercent is the value of GOGC during startup.
 const startupGCPercent = 400
 
-// RelaxGC makes garbage collections less frequent until restore is called. It is meant for startup, when most
-// allocations stay live and collections free little. The limit that SetLimit sets still applies.
+// maxRelaxed limits how long startupGCPercent applies. A longer startup is loading a large cluster, whose heap must not
+// grow fivefold.
+const maxRelaxed = 2 * time.Second
+
+// RelaxGC makes garbage collections less frequent until restore is called, and for at most maxRelaxed. It is meant for
+// startup, when most allocations stay live and collections free little.
 func RelaxGC() (restore func()) {
 	previous := debug.SetGCPercent(startupGCPercent)
-	return func() { debug.SetGCPercent(previous) }
+	restore = sync.OnceFunc(func() { debug.SetGCPercent(previous) })
+	time.AfterFunc(maxRelaxed, restore)
+	return restore
 }
