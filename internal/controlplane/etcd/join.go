@@ -109,6 +109,9 @@ func (j *joiner) start(ctx context.Context) (*Store, error) {
 	if errors.Is(err, errUnreachable) {
 		err = fmt.Errorf("%w at %s: allow that TCP port between the servers, or name another address with --node-ip, and join again", errUnreachable, j.own)
 	}
+	if errors.Is(err, ErrRemoved) {
+		err = fmt.Errorf("%w while it was joining; unless that was intended, join again", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +146,10 @@ func (j *joiner) addLearner(ctx context.Context) ([]*etcdserverpb.Member, error)
 				return nil, fmt.Errorf("another server is joining; try again when it has finished: %w", err)
 			}
 			unhealthyUntil = time.Now().Add(memberTimeout)
+		case errors.Is(err, rpctypes.ErrMemberNotFound):
+			// etcd derives the ID from the peer URL and the current second, and rejects the ID of a removed member. That
+			// happens when an interrupted join is repeated within the same second.
+			time.Sleep(changeInterval)
 		case !errors.Is(err, rpctypes.ErrUnhealthy):
 			return nil, err
 		case time.Now().After(unhealthyUntil):

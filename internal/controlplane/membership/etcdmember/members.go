@@ -56,18 +56,35 @@ func RemoveDeleted(ctx context.Context, store *etcd.Store, registry *servers.Reg
 				_, err := nodes.Lister().Get(name)
 				return !apierrors.IsNotFound(err) || slices.ContainsFunc(alive, func(a servers.Server) bool { return a.Node == name })
 			})
-			for _, name := range missing {
-				// Remove a member only if it was missing twice in a row: a rejoining server becomes an etcd member
-				// shortly before it registers as live.
-				if slices.Contains(suspects, name) {
-					remove(name)
-				}
+			var states []etcd.MemberState
+			if len(missing) > 0 {
+				states = store.MemberStates(ctx)
 			}
-			suspects = missing
+			var lost []string
+			lost, suspects = sweep(missing, suspects, states)
+			for _, name := range lost {
+				remove(name)
+			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+// sweep splits the members that have no Node into those to remove now, and the suspects for the next call. A member is
+// removed when it is missing in two consecutive calls. A learner that responds is kept, because a joining server
+// registers its Node only after it has copied the state.
+func sweep(missing, suspects []string, states []etcd.MemberState) (lost, next []string) {
+	for _, name := range missing {
+		switch {
+		case slices.Contains(states, etcd.MemberState{Name: name, Reachable: true, Learner: true}):
+		case slices.Contains(suspects, name):
+			lost = append(lost, name)
+		default:
+			next = append(next, name)
+		}
+	}
+	return lost, next
 }
 
 // Leave removes this server from the embedded etcd cluster. store is nil if etcd is not open.
