@@ -13,12 +13,15 @@ import (
 func (s *system) status() control.Status {
 	st := s.statusWithoutProblem()
 	if st.Ready {
-		err := s.problem(context.Background())
+		var err error
+		if s.role == RoleAgent { // first, because a stale pod CIDR also makes the API server reject the node's updates
+			err = s.agentProblem(context.Background())
+		}
+		if err == nil {
+			err = s.problem(context.Background())
+		}
 		if err == nil && s.role.hasNode() {
 			err = s.podRange().Limit(s.node.nodes)
-		}
-		if err == nil && s.role == RoleAgent {
-			err = s.agentProblem(context.Background())
 		}
 		if err == nil && s.role.runsContainers() {
 			err = s.network.get().Problem()
