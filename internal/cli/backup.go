@@ -205,6 +205,7 @@ func runRestore(ctx context.Context, out io.Writer, c lifecycle.RestoreConfig) e
 	}
 	if done.Shared && !c.SettingsOnly {
 		fmt.Fprintln(out, "this is now the only server; once it runs, the others must join again with the command printed by `proa token create --server`")
+		fmt.Fprintln(out, lifecycle.OldServersWarning)
 	}
 	if done.Replaced != "" {
 		fmt.Fprintf(out, "the previous files are in %s; delete them once you have verified the restore\n", done.Replaced)

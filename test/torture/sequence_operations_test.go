@@ -219,6 +219,7 @@ func (s *site) recover(h *host, op *operation) {
 // continuesAlone records that h is the only server of a new incarnation.
 func (s *site) continuesAlone(h *host) {
 	for _, other := range s.servers {
+		other.superseded = true
 		if other.state == intact {
 			other.state = suspect
 		}

@@ -111,6 +111,13 @@ func (l *ledger) forgive(since time.Time) {
 	maps.DeleteFunc(l.acknowledged, func(_ string, ack acknowledgement) bool { return !ack.at.Before(since) })
 }
 
+// forgiveServer is like forgive, for the writes that one server has acknowledged.
+func (l *ledger) forgiveServer(server string, since time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.acknowledged, func(_ string, ack acknowledgement) bool { return ack.server == server && !ack.at.Before(since) })
+}
+
 func (s *site) backUp(h *host, file string) {
 	s.backups[file] = time.Now()
 	s.must(h, "proa backup "+file)
@@ -119,6 +126,7 @@ func (s *site) backUp(h *host, file string) {
 // acceptLoss forgives the writes whose loss a command has announced: those since the backup for a restore, and those
 // that the server may lack for a recovery.
 func (s *site) acceptLoss(c *invocation) {
+	s.warned = s.warned || strings.Contains(c.output(), "start the old servers only while this one is running")
 	switch out := c.output(); {
 	case strings.Contains(out, "Changes that only the others had are lost"):
 		s.ledger.forgive(s.ledger.verified[c.host.Name])

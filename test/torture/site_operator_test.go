@@ -16,7 +16,7 @@ const maxAttempts = 6
 // choices are those of the operation that has come last.
 func (s *site) repair(after *operation) {
 	s.logf("=== repair")
-	starting := map[*host]*invocation{}
+	starting, began := map[*host]*invocation{}, time.Now()
 	for _, h := range s.servers { // concurrently, because each waits for a quorum
 		if !h.running && (h.state == intact || h.state == suspect && after.eager) {
 			starting[h] = s.start(h, "proa up")
@@ -28,6 +28,9 @@ func (s *site) repair(after *operation) {
 			s.check(err)
 			s.started(h)
 		}
+	}
+	if len(starting) == len(s.servers) {
+		s.awaitOldQuorumEnd(starting, began)
 	}
 	cut := after.cutRepair
 	for _, h := range s.members() {
@@ -41,6 +44,25 @@ func (s *site) repair(after *operation) {
 		s.started(h)
 	}
 	s.verify()
+}
+
+// awaitOldQuorumEnd handles two superseded servers that were started while their successor was down. Nothing can keep them
+// from forming a quorum, so a command must have warned of that, and they must stop by themselves now that the successor
+// runs. Only the writes that they have acknowledged since then may be lost.
+func (s *site) awaitOldQuorumEnd(starting map[*host]*invocation, since time.Time) {
+	old := slices.DeleteFunc(slices.Clone(s.servers), func(h *host) bool { return !h.superseded })
+	if len(old) < 2 {
+		return
+	}
+	if !s.warned {
+		s.Fatal("no command has warned against starting the old servers")
+	}
+	for _, h := range old {
+		_, _ = s.wait(starting[h]) // it succeeds if the old quorum forms first
+		s.awaitOutput(h, "proa status", "not running")
+		s.ledger.forgiveServer(h.Name, since)
+		starting[h] = s.start(h, "proa up")
+	}
 }
 
 // startHost starts proa on a host, which joins if it is blank.

@@ -27,6 +27,7 @@ type site struct {
 	ledger  *ledger
 	began   time.Time
 	backups map[string]time.Time // when each file was begun
+	warned  bool                 // a command has warned against starting old servers while the new one is down
 }
 
 // host is a computer of a site.
@@ -36,7 +37,9 @@ type host struct {
 	state  state
 	// running is false if the operator knows that proa is stopped.
 	running bool
-	logs    []*os.File // all that it has had; commands delete them
+	// superseded is true if another server was restored or recovered, and this one has not rejoined it.
+	superseded bool
+	logs       []*os.File // all that it has had; commands delete them
 }
 
 // state is what the operator knows about a host's data directory.
@@ -94,7 +97,7 @@ func (s *site) create() {
 
 // started records that the host is a working part of the cluster.
 func (s *site) started(h *host) {
-	h.state, h.running = intact, true
+	h.state, h.running, h.superseded = intact, true, false
 	if h.server {
 		client, err := h.Client()
 		s.check(err)

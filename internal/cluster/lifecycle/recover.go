@@ -31,6 +31,9 @@ func survey(ctx context.Context, addrs []string, caFile string) []join.Sighting 
 	return join.Survey(ctx, addrs, caFile)
 }
 
+// OldServersWarning is printed by a restore or recovery. The old servers learn of either only by reaching this server.
+const OldServersWarning = "Warning: start the old servers only while this one is running. Otherwise they may serve the old cluster until they reach it, and those writes are lost."
+
 // PrepareRecovery stops the server and marks its etcd to become the only member at the next start. Unless forced, it
 // first checks that the other servers are lost. It returns the arguments with which to start the server.
 func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, force bool) (args []string, err error) {
@@ -59,6 +62,7 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	}
 	fmt.Fprintln(progress, "This server becomes the only one. Changes that only the others had are lost, and they must join again (`proa token create --server`).")
 	// Read the generation number of the etcd data. A read error is ignored here, because the next start reports it.
+	fmt.Fprintln(progress, OldServersWarning)
 	before, _ := etcd.Incarnation(l.Etcd())
 	marker := fmt.Append(nil, before)
 	if force {
