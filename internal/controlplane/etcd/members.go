@@ -140,13 +140,18 @@ func (s *Store) RemoveMember(ctx context.Context, name string) error {
 	if i < 0 {
 		return nil
 	}
-	if have.Members[i].ID == uint64(s.member.MemberID()) {
+	self := have.Members[i].ID == uint64(s.member.MemberID())
+	if self {
 		// Transfer leadership first, so that writes do not stall during an election.
 		if err := s.member.TryTransferLeadershipOnShutdown(); err != nil {
 			return fmt.Errorf("etcd: hand over leadership: %w", err)
 		}
 	}
-	if err := removeMember(ctx, s.client, have.Members[i].ID); err != nil {
+	err = removeMember(ctx, s.client, have.Members[i].ID)
+	if self && errors.Is(err, rpctypes.ErrStopped) {
+		return nil // the peers applied the removal first and rejected this member, which then stopped before it could respond
+	}
+	if err != nil {
 		return fmt.Errorf("etcd: remove member %s: %w", name, err)
 	}
 	return nil
