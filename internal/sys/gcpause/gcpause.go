@@ -1,12 +1,18 @@
 // Package gcpause disables garbage collection during package initialization. Initialization allocates 10 MB of
 // long-lived data, so those collections free nothing, and skipping them cuts startup time by a tenth. Go initializes
-// packages in import path order where dependencies allow, so this package, which depends only on runtime/debug, runs
-// before the large ones.
+// packages in import path order where dependencies allow, so this package, which has no dependencies, runs before the
+// large ones.
 package gcpause
 
-import "runtime/debug"
+import _ "unsafe" // for go:linkname
 
-var percent = debug.SetGCPercent(-1)
+// setGCPercent is the runtime's implementation of debug.SetGCPercent. Importing runtime/debug would delay this package
+// until others have allocated over 2 MB, which sometimes starts a collection.
+//
+//go:linkname setGCPercent runtime/debug.setGCPercent
+func setGCPercent(int32) int32
+
+var percent = setGCPercent(-1)
 
 // End reenables garbage collection. It must be the first call in main.
-func End() { debug.SetGCPercent(percent) }
+func End() { setGCPercent(percent) }
