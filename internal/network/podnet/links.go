@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/network/netdump"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
@@ -27,6 +28,25 @@ func nodeLinkName(clusterID string) string { return nodeLinkPrefix + clusterID }
 // isOwnLink reports whether a link belongs to the cluster.
 func isOwnLink(clusterID, link string) bool {
 	return link == nodeLinkName(clusterID) || link == tunnelName(clusterID) || link == wireguardName(clusterID) || strings.HasPrefix(link, linkPrefix(clusterID))
+}
+
+// removeOwnLinks deletes all links of a cluster. That includes the veths of stopped pods: a closed TCP connection to an
+// unreachable peer keeps its network namespace, and thus the veth, alive for minutes.
+func removeOwnLinks(clusterID string) error {
+	links, err := netdump.Consistent(netlink.LinkList)
+	if err != nil {
+		return fmt.Errorf("list links: %w", err)
+	}
+	var errs []error
+	for _, link := range links {
+		if name := link.Attrs().Name; isOwnLink(clusterID, name) {
+			// ENODEV: the kernel has removed the veth with its namespace in the meantime.
+			if err := netlink.LinkDel(link); err != nil && !errors.Is(err, syscall.ENODEV) {
+				errs = append(errs, fmt.Errorf("delete link %s: %w", name, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // hardwareAddr returns the MAC address of the interface that has the given IP address.

@@ -409,7 +409,7 @@ func (n *Network) Sandboxes() []string {
 
 // Remove deletes a cluster's links and their routes. Its sandboxes must already have stopped.
 func Remove(clusterID string) error {
-	return errors.Join(removeRoutingRules(nodeLinkName(clusterID)), removeLink(wireguardName(clusterID)), removeLink(tunnelName(clusterID)), removeLink(nodeLinkName(clusterID)))
+	return errors.Join(removeRoutingRules(nodeLinkName(clusterID)), removeOwnLinks(clusterID))
 }
 
 func (n *Network) lock(sandboxID string) (unlock func()) {

@@ -428,6 +428,22 @@ func TestIPAMNeverGivesAnAddressTwice(t *testing.T) {
 	})
 }
 
+func TestRemoveDeletesTheLinkOfALingeringNamespace(t *testing.T) {
+	removed := testConfig(t)
+	attach(t, start(t, removed), "a", netnstest.New(t, "a"))
+	other := testConfig(t)
+	attach(t, start(t, other), "b", netnstest.New(t, "b"))
+	if err := Remove(removed.ClusterID); err != nil {
+		t.Fatal(err)
+	}
+	if linkExists(linkName(removed.ClusterID, "a")) {
+		t.Error("the pod's link remains")
+	}
+	if !linkExists(linkName(other.ClusterID, "b")) {
+		t.Error("the link of another cluster's pod is gone")
+	}
+}
+
 func BenchmarkAttach(b *testing.B) {
 	ranges, err := ChooseRanges(Ranges{})
 	if err != nil {
