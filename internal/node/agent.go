@@ -180,19 +180,17 @@ func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
 	return records, nil
 }
 
-// recursiveReadOnly reports whether the runtime's default handler supports recursive read-only
-// mounts.
-func (a *Agent) recursiveReadOnly(ctx context.Context) bool {
+// recursiveReadOnly reports, for each runtime handler, whether it supports recursive read-only mounts.
+func (a *Agent) recursiveReadOnly(ctx context.Context) map[string]bool {
 	resp, err := a.cfg.Runtime.Status(ctx, &runtimeapi.StatusRequest{})
 	if err != nil {
-		return false // not fatal: the result only appears in pod statuses
+		return nil // not fatal: the result only appears in pod statuses
 	}
+	supported := map[string]bool{}
 	for _, h := range resp.GetRuntimeHandlers() {
-		if h.Name == "" {
-			return h.GetFeatures().GetRecursiveReadOnlyMounts()
-		}
+		supported[h.Name] = h.GetFeatures().GetRecursiveReadOnlyMounts()
 	}
-	return false
+	return supported
 }
 
 // hookClient returns the client for HTTP lifecycle hooks. It accepts any certificate.

@@ -40,8 +40,7 @@ func (k *Kubelet) makeVolumes() (err error) {
 	}
 	k.Volumes, err = volume.New(volume.Config{
 		Root: k.cfg.Layout.Pods(), Storage: k.cfg.Layout.Storage(), Client: k.cfg.Kube.Client, Allocatable: k.Registrar.Allocatable,
-		// Pod statuses report the support of the default runtime handler, so mounts follow that handler too.
-		RecursiveReadOnly: func(string) bool { return k.Registrar.RecursiveReadOnly("") }, CSI: k.csi, Node: k.Registrar.Node, Log: k.cfg.Log,
+		RecursiveReadOnly: k.Registrar.RecursiveReadOnly, CSI: k.csi, Node: k.Registrar.Node, Log: k.cfg.Log,
 		Claims: &expansion.Claims{Node: k.cfg.Cluster.Node, Client: k.cfg.Kube.Client, Events: k.recorder},
 	})
 	return err

@@ -92,7 +92,7 @@ type Config struct {
 	// Terminated is called when a container has exited, with the container type used in kubelet metrics; may be nil.
 	Terminated        func(kind string, exitCode int32, reason string)
 	RuntimeName       string
-	RecursiveReadOnly bool
+	RecursiveReadOnly map[string]bool // by runtime handler
 	Policy            podlife.Policy
 	Clock             clock.Clock
 	Log               *slog.Logger

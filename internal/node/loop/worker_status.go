@@ -44,7 +44,7 @@ func (w *worker) updateStatus(changed bool) {
 	object := w.apiObject()
 	status := podstatus.Generate(podstatus.Input{
 		Pod: podlife.AllocatedPod(object, w.memory), Previous: w.previousStatus(), Observed: w.observed, Memory: w.memory, HostIPs: w.loop.cfg.HostIPs(),
-		Devices: w.deviceHealth(), Runtime: w.loop.cfg.RuntimeName, RecursiveReadOnly: w.loop.cfg.RecursiveReadOnly, Now: w.loop.cfg.Clock.Now(),
+		Devices: w.deviceHealth(), Runtime: w.loop.cfg.RuntimeName, RecursiveReadOnly: w.recursiveReadOnly(object), Now: w.loop.cfg.Clock.Now(),
 	})
 	same := w.reported && sameStatus(&status, &w.status)
 	w.status, w.reported = status, true
@@ -109,4 +109,12 @@ func (w *worker) publish(out podlife.Output) {
 		w.probedContainers = list
 		w.loop.cfg.Probes.Sync(w.pod, list)
 	}
+}
+
+// recursiveReadOnly reports whether the pod's runtime handler is known to support recursive read-only mounts.
+func (w *worker) recursiveReadOnly(pod *v1.Pod) bool {
+	if len(w.observed.Sandboxes) > 0 {
+		return w.loop.cfg.RecursiveReadOnly[w.observed.Sandboxes[0].Handler]
+	}
+	return pod.Spec.RuntimeClassName == nil && w.loop.cfg.RecursiveReadOnly[""]
 }

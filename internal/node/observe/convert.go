@@ -16,7 +16,7 @@ import (
 func sandboxOf(s *runtimeapi.PodSandboxStatus) podlife.Sandbox {
 	sb := podlife.Sandbox{
 		ID: s.GetId(), Attempt: s.GetMetadata().GetAttempt(), CreatedAt: timeOf(s.GetCreatedAt()),
-		Ready: s.GetState() == runtimeapi.PodSandboxState_SANDBOX_READY,
+		Ready: s.GetState() == runtimeapi.PodSandboxState_SANDBOX_READY, Handler: s.GetRuntimeHandler(),
 	}
 	if ip := s.GetNetwork().GetIp(); ip != "" {
 		sb.IPs = append(sb.IPs, ip)

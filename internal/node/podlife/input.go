@@ -80,6 +80,7 @@ type Sandbox struct {
 	ID        string
 	Attempt   uint32
 	Ready     bool
+	Handler   string // runtime handler; "" is the default one
 	IPs       []string
 	CreatedAt time.Time
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -50,7 +51,7 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	if err != nil {
 		return nil, err
 	}
-	recursive, err := m.recursiveReadOnly(pod, want)
+	recursive, err := m.recursiveReadOnly(ctx, pod, want)
 	if err != nil {
 		return nil, fmt.Errorf("failed to resolve recursive read-only mode: %w", err)
 	}
@@ -127,7 +128,7 @@ func propagationOf(want *v1.VolumeMount) (runtimeapi.MountPropagation, error) {
 	return 0, fmt.Errorf("invalid MountPropagation mode: %q", *want.MountPropagation)
 }
 
-func (m *Manager) recursiveReadOnly(pod *v1.Pod, want *v1.VolumeMount) (bool, error) {
+func (m *Manager) recursiveReadOnly(ctx context.Context, pod *v1.Pod, want *v1.VolumeMount) (bool, error) {
 	if want.RecursiveReadOnly == nil || *want.RecursiveReadOnly == v1.RecursiveReadOnlyDisabled {
 		return false, nil
 	}
@@ -138,8 +139,12 @@ func (m *Manager) recursiveReadOnly(pod *v1.Pod, want *v1.VolumeMount) (bool, er
 		return false, fmt.Errorf("volume %q requested recursive read-only mode, but it is not compatible with propagation %q", want.Name, *p)
 	}
 	handler := ""
-	if pod.Spec.RuntimeClassName != nil {
-		handler = *pod.Spec.RuntimeClassName
+	if name := pod.Spec.RuntimeClassName; name != nil && *name != "" {
+		class, err := m.cfg.Client.NodeV1().RuntimeClasses().Get(ctx, *name, metav1.GetOptions{})
+		if err != nil {
+			return false, err
+		}
+		handler = class.Handler
 	}
 	supported := m.cfg.RecursiveReadOnly != nil && m.cfg.RecursiveReadOnly(handler)
 	switch *want.RecursiveReadOnly {

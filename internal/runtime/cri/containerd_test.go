@@ -71,3 +71,19 @@ func TestStopSignalIsSentOnce(t *testing.T) {
 		t.Errorf("signals %v", log.sent)
 	}
 }
+
+func TestHandlersReportRecursiveReadOnlyIfTheirRuntimeDoes(t *testing.T) {
+	s := &Service{}
+	s.cfg.Handlers = map[string][]string{
+		"current": {"sh", "-c", `[ "$0" = features ] && echo '{"mountOptions": ["ro", "rro"]}'`},
+		"limited": {"sh", "-c", `echo '{"mountOptions": ["ro"]}'`},
+		"old":     {"false"},
+	}
+	s.recursiveReadOnly = probeRecursiveReadOnly(t.Context(), s.cfg.Handlers)
+	for _, h := range s.handlers() {
+		want := h.Name != "limited" && h.Name != "old" && handlerFeatures().RecursiveReadOnlyMounts
+		if got := h.Features.RecursiveReadOnlyMounts; got != want {
+			t.Errorf("handler %q: got %t, want %t", h.Name, got, want)
+		}
+	}
+}

@@ -2,8 +2,6 @@ package cri
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
@@ -47,40 +45,6 @@ func condition(kind, reason string, err error) *runtimeapi.RuntimeCondition {
 		return &runtimeapi.RuntimeCondition{Type: kind, Status: true}
 	}
 	return &runtimeapi.RuntimeCondition{Type: kind, Reason: reason, Message: err.Error()}
-}
-
-// defaultHandler is containerd's name for its default runtime, which RuntimeClasses commonly use. It selects the
-// built-in runtime unless Config.Handlers overrides it.
-const defaultHandler = "runc"
-
-// ociRuntime returns the OCI runtime command for a RuntimeClass handler, or nil for the built-in runtime.
-func (s *Service) ociRuntime(handler string) ([]string, error) {
-	command := s.cfg.Handlers[handler]
-	if handler != "" && handler != defaultHandler && len(command) == 0 {
-		return nil, newError(codes.InvalidArgument, "no runtime for %q is configured", handler)
-	}
-	return command, nil
-}
-
-// handlers lists the built-in and configured runtimes. For configured ones it reports only the features common to all
-// OCI runtimes.
-func (s *Service) handlers() []*runtimeapi.RuntimeHandler {
-	all := []*runtimeapi.RuntimeHandler{{Name: "", Features: handlerFeatures()}}
-	if _, configured := s.cfg.Handlers[defaultHandler]; !configured {
-		all = append(all, &runtimeapi.RuntimeHandler{Name: defaultHandler, Features: handlerFeatures()})
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.cfg.Handlers)) {
-		all = append(all, &runtimeapi.RuntimeHandler{Name: name, Features: &runtimeapi.RuntimeHandlerFeatures{}})
-	}
-	return all
-}
-
-// handlerFeatures returns the features that depend on the kernel: recursive read-only mounts need mount_setattr(2)
-// (Linux 5.12), user namespaces need idmapped overlay and tmpfs mounts (6.3).
-func handlerFeatures() *runtimeapi.RuntimeHandlerFeatures {
-	major, minor := kernel()
-	since := func(ma, mi int) bool { return major > ma || major == ma && minor >= mi }
-	return &runtimeapi.RuntimeHandlerFeatures{RecursiveReadOnlyMounts: since(5, 12), UserNamespaces: since(6, 3)}
 }
 
 func kernel() (major, minor int) {

@@ -24,6 +24,8 @@ type Service struct {
 	streams  *streamServer
 	events   broadcaster
 
+	recursiveReadOnly map[string]bool // by configured runtime handler
+
 	// mu guards the maps and the values in them. It is never held during slow work.
 	mu               sync.Mutex
 	sandboxes        map[string]*sandbox
@@ -49,7 +51,7 @@ func New(ctx context.Context, cfg Config) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{
-		cfg: cfg, store: store{cfg.StateDir}, host: host,
+		cfg: cfg, store: store{cfg.StateDir}, host: host, recursiveReadOnly: probeRecursiveReadOnly(ctx, cfg.Handlers),
 		sandboxes: map[string]*sandbox{}, containers: map[string]*container{}, names: map[string]string{},
 		sandboxesOfPods: podIndex[*sandbox]{}, containersOfPods: podIndex[*container]{},
 	}
