@@ -183,16 +183,20 @@ func (r Runtime) commandContext(ctx context.Context, id string, args ...string) 
 	return exec.CommandContext(ctx, r.Command[0], all...)
 }
 
-// run runs cmd. On failure it returns the last error from the runtime's log, because stderr may belong to the
-// container.
+// run runs cmd. On failure it returns the last error that the runtime has logged meanwhile, because stderr may belong
+// to the container.
 func (r Runtime) run(id string, cmd *exec.Cmd) error {
+	earlier := 0
+	if info, err := os.Stat(r.logFile(id)); err == nil {
+		earlier = int(info.Size())
+	}
 	err := cmd.Run()
 	if err == nil {
 		return nil
 	}
 	name := filepath.Base(r.Command[0])
 	if text, readErr := os.ReadFile(r.logFile(id)); readErr == nil {
-		if message := lastError(text); message != "" {
+		if message := lastError(text[min(earlier, len(text)):]); message != "" {
 			return fmt.Errorf("%s: %s", name, message)
 		}
 	}
