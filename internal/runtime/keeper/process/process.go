@@ -47,18 +47,15 @@ func Watch(pid int, startTime uint64) (*Process, error) {
 
 // WatchFD is like Watch but takes ownership of an existing pidfd. The process may already have exited and been reaped.
 func WatchFD(pid int, startTime uint64, pidfd *os.File) (*Process, error) {
-	if _, err := procstat.Read(pid); err != nil {
-		return &Process{PID: pid, StartTime: startTime, fd: pidfd}, nil
-	}
 	fd, err := unix.FcntlInt(pidfd.Fd(), unix.F_DUPFD_CLOEXEC, 3)
-	_ = pidfd.Close()
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, pidfd.Close())
 	}
 	p, err := watch(pid, startTime, fd)
-	if errors.Is(err, ErrGone) { // the PID was reused, and the descriptor refers to the earlier process
-		return Watch(pid, startTime)
+	if errors.Is(err, ErrGone) { // the pidfd still holds the exit status, even if the PID was reused
+		return &Process{PID: pid, StartTime: startTime, fd: pidfd}, nil
 	}
+	_ = pidfd.Close()
 	return p, err
 }
 

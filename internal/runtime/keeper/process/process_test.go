@@ -119,6 +119,24 @@ func TestEndedBeforeAdoption(t *testing.T) {
 	}
 }
 
+func TestExitStatusSurvivesPIDReuse(t *testing.T) {
+	first, err := Watch(grandchild(t, "sleep 0.5; exit 5"), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for first.Signal(0) == nil {
+		time.Sleep(time.Millisecond)
+	}
+	reused := start(t, "sleep 5")
+	p, err := WatchFD(reused, first.StartTime, first.fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := p.Wait(ExitLog{}); err != nil || got != (Exit{Known: true, Code: 5}) {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+}
+
 func TestPIDOfAnother(t *testing.T) {
 	pid := start(t, "sleep 5")
 	if _, err := Watch(pid, 1); !errors.Is(err, ErrGone) {
