@@ -74,7 +74,19 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		loop.Watch(informer.PersistentVolumes(factory).Informer(), c.volumeChanged),
 		loop.Watch(informer.StorageClasses(factory).Informer(), c.classChanged),
 		loop.WatchChanges(informer.Pods(factory).Informer(), podAdded),
+		loop.WatchChanges(informer.PersistentVolumeClaims(factory).Informer(), c.forgetDeleted),
+		loop.WatchChanges(informer.PersistentVolumes(factory).Informer(), c.forgetDeleted),
 	)
+}
+
+// forgetDeleted discards the last written version of a deleted claim or volume. It returns no keys.
+func (c *controller) forgetDeleted(old, current any) []string {
+	if current == nil {
+		uid := old.(metav1.Object).GetUID()
+		c.latestClaims.Forget(uid)
+		c.latestVolumes.Forget(uid)
+	}
+	return nil
 }
 
 // claimChanged returns the keys of a claim and of the volumes that refer to it.
