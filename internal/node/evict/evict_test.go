@@ -111,17 +111,18 @@ func TestLimits(t *testing.T) {
 	if !hasDiskLimits(&v1.Pod{Spec: sidecar}) {
 		t.Error("a pod whose sidecar has a limit is not measured")
 	}
+	sidecar.Containers[0].Resources = limit("100Mi")
 	for name, tc := range map[string]struct {
 		spec  v1.PodSpec
 		usage Usage
 		want  string
 	}{
-		"within":         {spec, Usage{Disk: 30 * mi, Volumes: map[string]int64{"v": 5 * mi}}, ""},
-		"volume":         {spec, Usage{Volumes: map[string]int64{"v": 5*mi + 1}}, `Usage of EmptyDir volume "v" exceeds the limit "5Mi". `},
-		"pod":            {spec, Usage{Disk: 30*mi + 1}, "Pod ephemeral local storage usage exceeds the total limit of containers 30Mi. "},
-		"container":      {spec, Usage{Disk: 12 * mi, Containers: map[string]ContainerUsage{"a": {Disk: 11 * mi}}}, `Container a exceeded its local ephemeral storage limit "10Mi". `},
-		"open-ended pod": {*open, Usage{Disk: 99 * mi}, ""},
-		"sidecar":        {sidecar, Usage{Disk: 99 * mi, Containers: map[string]ContainerUsage{"s": {Disk: 21 * mi}}}, `Container s exceeded its local ephemeral storage limit "20Mi". `},
+		"within":    {spec, Usage{Disk: 30 * mi, Volumes: map[string]int64{"v": 5 * mi}}, ""},
+		"volume":    {spec, Usage{Volumes: map[string]int64{"v": 5*mi + 1}}, `Usage of EmptyDir volume "v" exceeds the limit "5Mi". `},
+		"pod":       {spec, Usage{Disk: 30*mi + 1}, "Pod ephemeral local storage usage exceeds the total limit of containers 30Mi. "},
+		"container": {spec, Usage{Disk: 12 * mi, Containers: map[string]ContainerUsage{"a": {Disk: 11 * mi}}}, `Container a exceeded its local ephemeral storage limit "10Mi". `},
+		"one limit": {*open, Usage{Disk: 99 * mi}, "Pod ephemeral local storage usage exceeds the total limit of containers 10Mi. "},
+		"sidecar":   {sidecar, Usage{Disk: 99 * mi, Containers: map[string]ContainerUsage{"s": {Disk: 21 * mi}}}, `Container s exceeded its local ephemeral storage limit "20Mi". `},
 	} {
 		if got := overLimit(&Pod{Pod: &v1.Pod{Spec: tc.spec}, Usage: tc.usage}); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)

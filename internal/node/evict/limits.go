@@ -22,7 +22,7 @@ func overLimit(p *Pod) string {
 		}
 	}
 	limits := resourcehelper.PodLimits(p.Pod, resourcehelper.PodResourcesOptions{})
-	if limit, set := limits[v1.ResourceEphemeralStorage]; set && everyContainerLimited(p.Pod) && p.Usage.Disk > saturate.Value(limit) {
+	if limit, set := limits[v1.ResourceEphemeralStorage]; set && p.Usage.Disk > saturate.Value(limit) {
 		return fmt.Sprintf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ", limit.String())
 	}
 	for _, c := range pods.LongRunning(&p.Spec) {
@@ -34,17 +34,6 @@ func overLimit(p *Pod) string {
 	return ""
 }
 
-// everyContainerLimited reports whether every long-running container has an ephemeral-storage limit. Only then does the sum of
-// the limits apply to the pod.
-func everyContainerLimited(pod *v1.Pod) bool {
-	for _, c := range pods.LongRunning(&pod.Spec) {
-		if _, set := c.Resources.Limits[v1.ResourceEphemeralStorage]; !set {
-			return false
-		}
-	}
-	return true
-}
-
 // hasDiskLimits reports whether the pod has local-storage limits, so that its usage must be measured.
 func hasDiskLimits(pod *v1.Pod) bool {
 	for i := range pod.Spec.Volumes {
@@ -52,10 +41,6 @@ func hasDiskLimits(pod *v1.Pod) bool {
 			return true
 		}
 	}
-	for _, c := range pods.LongRunning(&pod.Spec) {
-		if _, set := c.Resources.Limits[v1.ResourceEphemeralStorage]; set {
-			return true
-		}
-	}
-	return false
+	_, set := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})[v1.ResourceEphemeralStorage]
+	return set
 }

@@ -111,15 +111,20 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 			return err
 		}
 	}
+	announced := false
 	for range 3 {
 		out := Decide(in)
 		m.memory = out.Memory
 		m.reportConditions(out)
-		switch {
-		case waiting:
+		if waiting {
 			return nil
-		case out.Reclaim:
+		}
+		if out.Resource != "" && !announced {
+			announced = true
 			m.event("EvictionThresholdMet", "Attempting to reclaim "+string(out.Resource))
+		}
+		switch {
+		case out.Reclaim:
 			if m.cfg.Reclaim != nil {
 				if err := m.cfg.Reclaim(ctx); err != nil {
 					m.cfg.Log.Warn("Failed to reclaim a resource", "resource", out.Resource, "err", err)

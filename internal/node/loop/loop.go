@@ -245,7 +245,7 @@ func (l *Loop) ensureWorker(pod *v1.Pod, static bool) *worker {
 	memory := l.memories[pod.UID]
 	delete(l.memories, pod.UID)
 	if static {
-		memory = memory.ResetAfterEviction()
+		memory = memory.ResumeStatic()
 	}
 	w := newWorker(l, pod, static, memory)
 	l.started++

@@ -31,11 +31,11 @@ func (d *decision) detectCompletion() {
 
 // failedInitContainer returns an init container that failed and is not restarted, or nil.
 func (d *decision) failedInitContainer() *containerState {
-	if d.mainHasRun() {
+	if d.mainInSandbox() {
 		return nil
 	}
 	for _, v := range d.withRole(Init) {
-		if v.exited() && v.inst.ExitCode != 0 && !d.shouldRestart(v) {
+		if v.exited() && v.inst.ExitCode != 0 && !d.shouldRestart(v) && (d.inCurrentSandbox(v) || !d.mainHasRun()) {
 			return v
 		}
 	}
@@ -57,6 +57,10 @@ func (d *decision) mainHasRun() bool {
 // two phases. As in the kubelet, the same rule applies to evicted pods, except that an evicted static pod is always Failed.
 func (d *decision) terminalStatus() *TerminalStatus {
 	s := d.mem.Stop
+	if at, set := d.activeDeadline(); set && !d.in.Now.Before(at) && (s.Kind == StopDeleted || s.Kind == StopCompleted) {
+		d.event(false, "", reasonDeadline, messageDeadline) // the deadline passed while the containers were stopping
+		return &TerminalStatus{Phase: v1.PodFailed, Reason: reasonDeadline, Message: messageDeadline}
+	}
 	failed := &TerminalStatus{Phase: v1.PodFailed, Reason: s.Reason, Message: s.Message}
 	if s.Kind == StopRejected || s.Kind == StopDeadline || s.Kind == StopInitFailed || s.Kind == StopEvicted && IsStatic(d.in.Pod) {
 		return failed

@@ -71,7 +71,7 @@ func (d *decision) superviseRunning(v *containerState) {
 	case v.hookPending():
 		d.requestPostStart(v)
 	}
-	d.continueKill(v, true)
+	d.continueKill(v, v.role != Sidecar || d.inCurrentSandbox(v)) // killInSandbox orders the sidecars of a lost sandbox
 }
 
 func (d *decision) requestPostStart(v *containerState) {

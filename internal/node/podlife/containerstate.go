@@ -186,10 +186,10 @@ func (v *containerState) replaced() bool { return v.inst != nil && v.inst.ID == 
 // exited reports whether the container's latest run has exited.
 func (v *containerState) exited() bool { return v.inst != nil && v.inst.State == InstanceExited }
 
-// started reports whether the container has started in the sense of the API: it runs, its postStart
-// hook is done and its startup probe, if any, has succeeded.
+// started reports whether the container has started in the sense of the API: it runs, and its postStart
+// hook and startup probe, if any, have succeeded.
 func (v *containerState) started() bool {
-	if !v.running() || v.hookPending() {
+	if !v.running() || v.mem.Hook.Blocks(v.inst.Attempt) {
 		return false
 	}
 	return v.spec.StartupProbe == nil || v.probe().Startup.Verdict == Success

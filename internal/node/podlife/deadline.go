@@ -7,19 +7,31 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
+const (
+	reasonDeadline  = "DeadlineExceeded"
+	messageDeadline = "Pod was active on the node longer than the specified deadline"
+)
+
+// activeDeadline returns when the pod's activeDeadlineSeconds expire, if the field is set.
+func (d *decision) activeDeadline() (at time.Time, set bool) {
+	s := d.in.Pod.Spec.ActiveDeadlineSeconds
+	if s == nil {
+		return time.Time{}, false
+	}
+	return d.mem.StartTime.Add(saturate.Seconds(*s)), true
+}
+
 // enforceDeadline stops a pod that has been active for longer than activeDeadlineSeconds.
 func (d *decision) enforceDeadline() {
-	s := d.in.Pod.Spec.ActiveDeadlineSeconds
-	if s == nil || d.mem.Stop != nil {
+	at, set := d.activeDeadline()
+	if !set || d.mem.Stop != nil {
 		return
 	}
-	at := d.mem.StartTime.Add(saturate.Seconds(*s))
 	if d.in.Now.Before(at) {
 		d.wakeAt(at)
 		return
 	}
-	const message = "Pod was active on the node longer than the specified deadline"
-	d.event(false, "", "DeadlineExceeded", message)
-	d.beginStop(StopDeadline, "DeadlineExceeded", message, d.gracePeriod(),
-		fmt.Sprintf("activeDeadlineSeconds %d exceeded, counted from %s", *s, d.mem.StartTime.UTC().Format(time.RFC3339)))
+	d.event(false, "", reasonDeadline, messageDeadline)
+	d.beginStop(StopDeadline, reasonDeadline, messageDeadline, d.gracePeriod(),
+		fmt.Sprintf("activeDeadlineSeconds %d exceeded, counted from %s", *d.in.Pod.Spec.ActiveDeadlineSeconds, d.mem.StartTime.UTC().Format(time.RFC3339)))
 }

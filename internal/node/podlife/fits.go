@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -83,7 +84,8 @@ func demands(node *v1.Node, others []Reservation, pod *v1.Pod) []demand {
 	var all []demand
 	for _, name := range append([]v1.ResourceName{v1.ResourcePods}, resourceOrder(own.requests)...) {
 		capacity, known := node.Status.Allocatable[name]
-		if own.amount(name) <= 0 || !known && resourceRank(name) > 1 && name != v1.ResourcePods {
+		known = known || name == v1.ResourcePods || strings.HasPrefix(string(name), v1.ResourceHugePagesPrefix)
+		if own.amount(name) <= 0 || !known && resourceRank(name) > 1 {
 			continue
 		}
 		d := demand{name: name, requested: own.amount(name), capacity: amount(name, capacity)}

@@ -55,6 +55,12 @@ func TestFits(t *testing.T) {
 		message string
 	}{
 		"fits": {pod: pod(same)},
+		"unknown page size": {
+			pod: pod(func(p *v1.Pod) {
+				p.Spec.Containers[0].Resources.Requests = v1.ResourceList{"hugepages-4Mi": resource.MustParse("4Mi")}
+			}),
+			reason: "OutOfhugepages-4Mi", message: "Node didn't have enough resource: hugepages-4Mi, requested: 4194304, used: 0, capacity: 0",
+		},
 		"cpu": {others: []*v1.Pod{pod(cpu("500m"))}, pod: pod(cpu("1600m")), reason: "OutOfcpu",
 			message: "Node didn't have enough resource: cpu, requested: 1600, used: 500, capacity: 2000"},
 		"exactly":                 {others: []*v1.Pod{pod(cpu("500m"))}, pod: pod(cpu("1500m"))},

@@ -2,6 +2,7 @@ package podlife
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -10,11 +11,13 @@ import (
 func (d *decision) runInitContainers() bool {
 	sb := d.sandbox()
 	done := sb != nil && (d.mem.InitializedSandbox == sb.ID || d.mainInSandbox())
-	for _, v := range d.withRole(Init, Sidecar) {
+	all := d.withRole(Init, Sidecar)
+	for i, v := range all {
 		switch {
 		case v.role == Sidecar:
 			d.reconcileContainer(v)
-			if !done && !v.started() {
+			// A sidecar that goes down after a later container was created does not hold up initialization again.
+			if !done && !v.started() && !slices.ContainsFunc(all[i+1:], d.inCurrentSandbox) {
 				d.waitFor(v.spec.Name, "the sidecar to start", time.Time{})
 				return false
 			}
@@ -31,10 +34,10 @@ func (d *decision) runInitContainers() bool {
 	if sb == nil {
 		// There is no sandbox yet. If the pod has no init containers, proceed so that the main containers record
 		// why they are waiting.
-		return len(d.withRole(Init, Sidecar)) == 0
+		return len(all) == 0
 	}
 	if !done {
-		if n := len(d.withRole(Init, Sidecar)); n > 0 {
+		if n := len(all); n > 0 {
 			d.log("", "Initialized", fmt.Sprintf("all %d init containers are done", n))
 		}
 	}

@@ -49,10 +49,10 @@ type ResizeCondition struct {
 	Since      time.Time `json:"since"`
 }
 
-// ResetAfterEviction returns the state with which a static pod resumes after a restart of the agent. A static pod that
-// was evicted, or stopped by the node's shutdown, runs again, since no controller would create a replacement.
-func (m Memory) ResetAfterEviction() Memory {
-	if m.Stop == nil || m.Stop.Kind != StopEvicted {
+// ResumeStatic returns the state with which a static pod resumes after a restart of the agent. A static pod that was
+// rejected, evicted or stopped by the node's shutdown is admitted again, since no controller would create a replacement.
+func (m Memory) ResumeStatic() Memory {
+	if m.Stop == nil || m.Stop.Kind != StopEvicted && m.Stop.Kind != StopRejected {
 		return m
 	}
 	fresh := Memory{Containers: map[string]ContainerMemory{}}
@@ -115,7 +115,9 @@ type ContainerMemory struct {
 	Waiting *Waiting `json:"waiting,omitempty"`
 	// Resources are the resources that were last passed to the runtime.
 	Resources *v1.ResourceRequirements `json:"resources,omitempty"`
-	Replaced  ReplacedInstance         `json:"again,omitzero"`
+	// PodResources are the pod-level resources at the start of the latest run.
+	PodResources *v1.ResourceRequirements `json:"podResources,omitempty"`
+	Replaced     ReplacedInstance         `json:"again,omitzero"`
 	// Reset is the last run of this container that was removed by a RestartAllContainers rule.
 	Reset *Instance `json:"reset,omitempty"`
 }
@@ -183,6 +185,12 @@ type Hook struct {
 	Attempt int  `json:"attempt"`
 	Done    bool `json:"done,omitempty"`
 	Failed  bool `json:"failed,omitempty"`
+}
+
+// Blocks reports whether the hook is pending or has failed for the given run, which therefore does not count as started.
+// The receiver may be nil.
+func (h *Hook) Blocks(attempt int) bool {
+	return h != nil && h.Attempt == attempt && (!h.Done || h.Failed)
 }
 
 // Kill tracks the progress of stopping one container instance.

@@ -1,6 +1,7 @@
 package podlife
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 	"time"
@@ -123,6 +124,9 @@ func (d *decision) applyPull(o Outcome) {
 		return // the image in the spec has changed
 	}
 	d.applyImage(&v.mem.Image, o, v.spec.Name)
+	if o.Failed && !d.mayRestart(v) {
+		v.mem.Replaced = ReplacedInstance{} // as in the kubelet, restartPolicy Never allows only one attempt at a new image
+	}
 }
 
 func (d *decision) applyImage(m *ImageMemory, o Outcome, container string) {
@@ -213,16 +217,11 @@ func (d *decision) applyProbe(r ProbeResult) {
 	}
 	p := v.probe()
 	p.ID = v.inst.ID
-	state := ProbeState{Verdict: r.Verdict, Output: r.Output, Run: r.Run, Threshold: r.Threshold, At: r.At}
-	var old ProbeState
-	switch r.Kind {
-	case Startup:
-		old, p.Startup = p.Startup, state
-	case Liveness:
-		old, p.Liveness = p.Liveness, state
-	case Readiness:
-		old, p.Readiness = p.Readiness, state
-	}
+	state := map[ProbeKind]*ProbeState{Startup: &p.Startup, Liveness: &p.Liveness, Readiness: &p.Readiness}[r.Kind]
+	old := *state
+	// After a restart of the agent, the saved verdict holds until the new prober reaches a threshold.
+	r.Verdict = cmp.Or(r.Verdict, old.Verdict)
+	*state = ProbeState{Verdict: r.Verdict, Output: r.Output, Run: r.Run, Threshold: r.Threshold, At: r.At}
 	v.mem.Probe = p
 	switch {
 	case r.Attempt == Failure:
@@ -233,16 +232,9 @@ func (d *decision) applyProbe(r ProbeResult) {
 		d.event(true, v.spec.Name, "ProbeWarning", "%s probe warning: %s", r.Kind, r.Output)
 	}
 	if old.Verdict != r.Verdict {
-		d.log(v.spec.Name, fmt.Sprintf("%s probe: %s", r.Kind, verdictWord(r.Verdict)),
+		d.log(v.spec.Name, fmt.Sprintf("%s probe: %s", r.Kind, r.Verdict),
 			fmt.Sprintf("%d of %d: %s", r.Run, r.Threshold, r.Output))
 	}
-}
-
-func verdictWord(v Verdict) string {
-	if v == Unknown {
-		return "unknown"
-	}
-	return string(v)
 }
 
 // container returns the container of that name, or nil.

@@ -2,6 +2,7 @@ package podlife
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -76,16 +77,13 @@ func (d *decision) reportLostSandbox(s Sandbox) {
 
 // killInSandbox kills all containers in a sandbox. It reports whether any is still alive or being started.
 func (d *decision) killInSandbox(sandbox string) bool {
-	busy := d.inProgress(StartContainer, "")
-	for _, v := range d.containers {
-		if v.alive() && v.inst.SandboxID == sandbox {
-			busy = true
-			e := killPermanently(v, "its sandbox is gone", d.in.Now.Add(d.gracePeriod()))
-			e.replace = v.role == Main && d.mayRestart(v)
-			d.requestKill(v, e)
-			d.continueKill(v, true)
-		}
-	}
+	alive := slices.DeleteFunc(slices.Clone(d.containers), func(v *containerState) bool { return !v.alive() || v.inst.SandboxID != sandbox })
+	d.killInOrder(alive, func(v *containerState) killRequest {
+		e := killPermanently(v, "its sandbox is gone", d.in.Now.Add(d.gracePeriod()))
+		e.replace = v.role == Main && d.mayRestart(v)
+		return e
+	})
+	busy := len(alive) > 0 || d.inProgress(StartContainer, "")
 	if busy {
 		d.waitFor("", "the containers of the lost sandbox to exit", time.Time{})
 	}

@@ -24,7 +24,7 @@ func (d *decision) applyAllocation() {
 			late = late || v.replaced()
 		case !v.running() || v.mem.Kill != nil || d.inProgress(StartContainer, v.spec.Name):
 			late = true
-		case v.role != Init && restartsOnResize(v.spec, v.mem.Resources):
+		case v.role != Init && d.restartsOnResize(v):
 			late = true
 			d.requestKill(v, killRequest{
 				message: fmt.Sprintf("Container %s resize requires restart", v.spec.Name),
@@ -93,9 +93,13 @@ func (d *decision) applyResizeFailure(o Outcome) {
 }
 
 // restartsOnResize reports whether the container's resizePolicy requires a restart for this change.
-func restartsOnResize(c *v1.Container, now *v1.ResourceRequirements) bool {
+func (d *decision) restartsOnResize(v *containerState) bool {
+	c, now, pod := v.spec, v.mem.Resources, d.in.Pod.Spec.Resources
 	for _, p := range c.ResizePolicy {
 		same := sameQuantity(c.Resources.Requests, now.Requests, p.ResourceName) && sameQuantity(c.Resources.Limits, now.Limits, p.ResourceName)
+		if own := c.Resources.Limits[p.ResourceName]; own.IsZero() && pod != nil && v.mem.PodResources != nil { // it inherits the pod's limit
+			same = same && sameQuantity(pod.Limits, v.mem.PodResources.Limits, p.ResourceName)
+		}
 		if !same && p.RestartPolicy == v1.RestartContainer {
 			return true
 		}

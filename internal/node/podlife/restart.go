@@ -55,10 +55,11 @@ func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 }
 
 // scheduleRestart computes, once per exit, when the container may restart. The first restart is immediate, and later
-// delays double. The backoff resets after the container has run for longer than Policy.RestartReset.
+// delays double. The backoff resets after the container has run for longer than Policy.RestartReset, and when its image or
+// resources change.
 func (d *decision) scheduleRestart(v *containerState) BackOff {
 	b := v.mem.BackOff
-	if b.Instance == v.inst.ID {
+	if b.Instance == v.inst.ID && b.Hash == backOffHash(v.spec) {
 		return b
 	}
 	end := v.inst.FinishedAt

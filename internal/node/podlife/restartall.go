@@ -36,7 +36,7 @@ func (d *decision) restartAll() {
 	if !gone {
 		return
 	}
-	if d.removeAllInstances() {
+	if d.removeAllInstances() || d.throttleRestartAll() {
 		return
 	}
 	for _, v := range d.containers {
@@ -49,19 +49,30 @@ func (d *decision) restartAll() {
 	d.log("", "All containers restart", "all were removed")
 }
 
-// restartAllRequested reports whether an exited container matches a RestartAllContainers rule and is due to restart.
-// If so, it records in the pod's state that all containers are restarting.
+// restartAllPause is the minimum duration of every restart of all containers after the first. The kubelet applies no
+// backoff to such restarts, but its polling of the runtime limits their rate in the same way.
+const restartAllPause = 2 * time.Second
+
+// throttleRestartAll reports whether the containers must wait before they start again.
+func (d *decision) throttleRestartAll() bool {
+	due := d.mem.RestartAll.Since.Add(restartAllPause)
+	if v := d.container(d.mem.RestartAll.Trigger); v == nil || v.mem.Reset == nil || !d.in.Now.Before(due) {
+		return false
+	}
+	d.waitFor("", "the pause between restarts of all containers", due)
+	return true
+}
+
+// restartAllRequested reports whether an exited container matches a RestartAllContainers rule. Exits that the agent
+// caused in order to restart one container do not count. On a match, it records in the pod's state that all containers are restarting.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
-		if !v.exited() {
+		if !v.exited() || v.replaced() {
 			continue
 		}
 		rule, ok := pods.RestartRule(v.spec, v.inst.ExitCode)
 		if !ok || rule.Action != v1.ContainerRestartRuleActionRestartAllContainers {
 			continue
-		}
-		if _, due := d.restartDue(v); !due {
-			return false
 		}
 		d.mem.RestartAll = &RestartAll{Trigger: v.spec.Name, Code: v.inst.ExitCode, Since: d.in.Now}
 		d.log(v.spec.Name, "RestartAllContainers", fmt.Sprintf("%s; matched its restartPolicyRules", exitDescription(v.inst)))

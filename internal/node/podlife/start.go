@@ -51,7 +51,7 @@ func (d *decision) requestStart(v *containerState, attempt int, id, why string) 
 		return
 	}
 	if id == "" {
-		v.mem.Resources = v.spec.Resources.DeepCopy()
+		v.mem.Resources, v.mem.PodResources = v.spec.Resources.DeepCopy(), d.in.Pod.Spec.Resources.DeepCopy()
 	}
 	if postStart(v.spec) != nil && v.role != Init {
 		v.mem.Hook = &Hook{Attempt: attempt}

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// stopContainers stops all containers of the pod under one shared deadline: first the main containers in parallel, then
-// the sidecars in reverse order. It also cancels pending setup and start actions.
+// stopContainers stops all containers of the pod under one shared deadline, and cancels pending setup and start actions.
 func (d *decision) stopContainers() {
 	s := d.mem.Stop
 	d.cancel(PullImage, MountVolumes, PrepareClaims, CreateSandbox, StartContainer, ResizePod)
@@ -16,28 +15,7 @@ func (d *decision) stopContainers() {
 	}
 	d.cancelPostStart()
 	why := fmt.Sprintf("the pod is stopping: %s", s.Kind)
-	turn := true
-	for _, v := range d.withRole(Main, Init, Ephemeral) {
-		if v.alive() {
-			d.requestKill(v, killPermanently(v, why, s.Deadline))
-			d.continueKill(v, true)
-		}
-		// Sidecars stop after the other containers, but need not wait for ephemeral containers.
-		if v.role != Ephemeral && (v.alive() || d.inProgress(StartContainer, v.spec.Name)) {
-			turn = false
-		}
-	}
-	sidecars := d.withRole(Sidecar)
-	for i := len(sidecars) - 1; i >= 0; i-- {
-		v := sidecars[i]
-		if v.alive() {
-			d.requestKill(v, killPermanently(v, why, s.Deadline))
-			d.continueKill(v, turn)
-		}
-		if v.alive() || d.inProgress(StartContainer, v.spec.Name) {
-			turn = false
-		}
-	}
+	d.killInOrder(d.containers, func(v *containerState) killRequest { return killPermanently(v, why, s.Deadline) })
 	d.stopUntrackedInstances(s.Deadline, why)
 	// Wait until the ResourceClaims are unprepared before reporting a terminal phase, because that phase lets the control
 	// plane give the devices to other pods.
@@ -45,6 +23,30 @@ func (d *decision) stopContainers() {
 		d.mem.Terminal = d.terminalStatus()
 		if d.mem.Terminal != nil {
 			d.log("", "Ended", fmt.Sprintf("phase %s", d.mem.Terminal.Phase))
+		}
+	}
+}
+
+// killInOrder stops containers in parallel, except that a sidecar waits for the main containers and for later sidecars.
+func (d *decision) killInOrder(containers []*containerState, request func(*containerState) killRequest) {
+	turn := true
+	kill := func(v *containerState) {
+		if v.alive() {
+			d.requestKill(v, request(v))
+			d.continueKill(v, turn || v.role != Sidecar)
+		}
+		if (v.role == Main || v.role == Sidecar) && (v.alive() || d.inProgress(StartContainer, v.spec.Name)) {
+			turn = false
+		}
+	}
+	for _, v := range containers {
+		if v.role != Sidecar {
+			kill(v)
+		}
+	}
+	for _, v := range slices.Backward(containers) {
+		if v.role == Sidecar {
+			kill(v)
 		}
 	}
 }

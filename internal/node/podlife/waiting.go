@@ -26,6 +26,9 @@ func (d *decision) waitingOf(v *containerState) *Waiting {
 	}
 	b := v.mem.BackOff
 	if v.exited() && b.Instance == v.inst.ID && b.Wait > 0 {
+		if v.role == Sidecar && v.inst.ExitCode == 0 {
+			return nil // the kubelet reports it as Completed, like any other init container
+		}
 		return &Waiting{
 			Reason:  "CrashLoopBackOff",
 			Message: fmt.Sprintf("back-off %s restarting failed container=%s pod=%s", b.Wait, v.spec.Name, podName(d.in.Pod)),

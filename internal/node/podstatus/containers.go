@@ -86,18 +86,18 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 	return s
 }
 
-// inFirstPostStart reports whether a container is on its first run and its postStart hook has not returned yet. As in the
+// inFirstPostStart reports whether a container is on its first run and its postStart hook has not succeeded. As in the
 // kubelet, the status shows such a container as not yet created.
 func inFirstPostStart(mem podlife.ContainerMemory, inst *podlife.Instance) bool {
-	return inst.Attempt == 0 && inst.State != podlife.InstanceExited && mem.Hook != nil && mem.Hook.Attempt == 0 && !mem.Hook.Done
+	return inst.Attempt == 0 && inst.State != podlife.InstanceExited && mem.Hook.Blocks(0)
 }
 
 // setContainerState sets the state from the newest instance. As in the kubelet, a container is Waiting until its
-// postStart hook returns. If the container is waiting to restart, its exit is reported in LastTerminationState.
+// postStart hook succeeds. If the container is waiting to restart, its exit is reported in LastTerminationState.
 func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, inst *podlife.Instance, s *v1.ContainerStatus) {
 	switch inst.State {
 	case podlife.InstanceRunning, podlife.InstanceUnknown:
-		if mem.Hook != nil && mem.Hook.Attempt == inst.Attempt && !mem.Hook.Done {
+		if mem.Hook.Blocks(inst.Attempt) {
 			s.State = v1.ContainerState{Waiting: defaultWaiting(in)}
 			return
 		}

@@ -90,9 +90,6 @@ func setAddresses(in Input, s *v1.PodStatus) {
 // PodIPs returns the pod's addresses; the family of the node's primary address comes first.
 func PodIPs(pod *v1.Pod, o podlife.Observed, hostIPs []string) []string {
 	if pod.Spec.HostNetwork {
-		if len(o.Sandboxes) == 0 && len(pod.Status.PodIPs) == 0 {
-			return nil
-		}
 		return hostIPs
 	}
 	for _, sb := range o.Sandboxes {

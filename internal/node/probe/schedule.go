@@ -160,13 +160,16 @@ func activeProbes(spec *v1.Container, c *Container) map[Kind]*v1.Probe {
 }
 
 func (s *schedule) add(k key, pod *v1.Pod, c *Container, spec *v1.Container, probe *v1.Probe, now time.Time) {
-	first := c.StartedAt.Add(seconds(probe.InitialDelaySeconds))
-	if first.Before(now) {
-		first = now
+	earliest := later(c.StartedAt.Add(seconds(probe.InitialDelaySeconds)), now)
+	first := earliest
+	if k.kind != Readiness {
+		// The kubelet first runs these probes about one period after the start. An earlier failure could kill a container
+		// that starts in time there.
+		first = later(earliest, c.StartedAt.Add(period(probe)))
 	}
 	e := &probeState{key: k, name: c.Name, pod: pod, container: spec, probe: probe, podIP: c.PodIP, due: first, nextRegular: first, heapIndex: -1}
 	if s.opts.Eager && k.kind != Liveness && probe.Exec == nil {
-		e.eagerDelay = firstEagerDelay
+		e.due, e.eagerDelay = earliest, firstEagerDelay
 	}
 	s.entries[k] = e
 	heap.Push(&s.queue, e)

@@ -81,11 +81,15 @@ func TestScripts(t *testing.T) {
 		},
 		"a prober's error breaks no run": {
 			c: v1.Container{LivenessProbe: tcp(v1.Probe{PeriodSeconds: 1, FailureThreshold: 2})}, until: time.Minute, outcome: "bad err bad",
-			want: []string{`0s Liveness Failure -> "" 1/2`, `1s Liveness  -> "" 1/2`, `2s Liveness Failure -> "Failure" 2/2`},
+			want: []string{`1s Liveness Failure -> "" 1/2`, `2s Liveness  -> "" 1/2`, `3s Liveness Failure -> "Failure" 2/2`},
+		},
+		"a container has one period before a failure can kill it": {
+			opts: Options{Eager: true}, c: v1.Container{LivenessProbe: tcp(v1.Probe{PeriodSeconds: 10, InitialDelaySeconds: 2, FailureThreshold: 1})}, until: time.Minute, outcome: "bad",
+			want: []string{`10s Liveness Failure -> "Failure" 1/1`},
 		},
 		"startup gates the others": {
-			c:     v1.Container{StartupProbe: tcp(v1.Probe{PeriodSeconds: 1}), ReadinessProbe: tcp(v1.Probe{PeriodSeconds: 1})},
-			until: 1 * time.Second, outcome: "ok",
+			c:    v1.Container{StartupProbe: tcp(v1.Probe{PeriodSeconds: 1}), ReadinessProbe: tcp(v1.Probe{PeriodSeconds: 1})},
+			opts: Options{Eager: true}, until: 1 * time.Second, outcome: "ok",
 			want: []string{`0s Startup Success -> "Success" 1/1`, `0s Readiness Success -> "Success" 1/1`, `1s Readiness Success`},
 		},
 		"eager attempts count when they succeed": {
@@ -94,7 +98,8 @@ func TestScripts(t *testing.T) {
 		},
 		"eager attempts don't eat the threshold": {
 			opts: Options{Eager: true}, c: v1.Container{StartupProbe: tcp(v1.Probe{PeriodSeconds: 1, FailureThreshold: 2})}, until: time.Minute, outcome: "bad",
-			want: []string{`0s Startup Failure -> "" 1/2`, `25ms Startup Failure`, `75ms Startup Failure`, `175ms Startup Failure`, `375ms Startup Failure`, `775ms Startup Failure`, `1s Startup Failure -> "Failure" 2/2`},
+			want: []string{`0s Startup Failure`, `25ms Startup Failure`, `75ms Startup Failure`, `175ms Startup Failure`, `375ms Startup Failure`, `775ms Startup Failure`,
+				`1s Startup Failure -> "" 1/2`, `2s Startup Failure -> "Failure" 2/2`},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
