@@ -100,6 +100,23 @@ func (z *Zone) endpointHosts(slice *discovery.EndpointSlice, ports []hostPort) (
 	return hosts
 }
 
+// fqdnEndpoint returns the lexically first ready endpoint in the Service's FQDN EndpointSlices, or "". A name can have only
+// one CNAME record.
+func (z *Zone) fqdnEndpoint(s *v1.Service) string {
+	var names []string
+	for _, slice := range z.Catalog.Slices(s.Namespace, s.Name) {
+		for i := range slice.Endpoints {
+			if e := &slice.Endpoints[i]; slice.AddressType == discovery.AddressTypeFQDN && deref(e.Conditions.Ready, true) {
+				names = append(names, e.Addresses...)
+			}
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return slices.Min(names)
+}
+
 // addresses answers an A or AAAA query, without duplicates.
 func (z *Zone) addresses(q dns.Question, addrs []netip.Addr) (a Answer) {
 	seen := map[netip.Addr]bool{}

@@ -127,6 +127,9 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 	}
 	hosts := z.hosts(n, s)
 	if len(hosts) == 0 {
+		if target := z.fqdnEndpoint(s); target != "" && n.kind == serviceName {
+			return z.alias(q, target, aliases)
+		}
 		// The Kubernetes DNS specification requires NXDOMAIN for a headless Service without ready endpoints.
 		return Answer{Rcode: dns.RcodeNameError}
 	}
@@ -141,11 +144,11 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 }
 
 // alias answers a query for an ExternalName Service with a CNAME, and resolves in-cluster targets. As in CoreDNS, a
-// target that is an IP address is served as an address record. The response is empty (NODATA) if the query type is not
-// A, AAAA, TXT or CNAME, if the CNAME chain loops, or if an in-cluster target has no matching records.
+// target that is an IP address results in NXDOMAIN. The response is empty (NODATA) if the query type is not
+// A, AAAA or CNAME, if the CNAME chain loops, or if an in-cluster target has no matching records.
 func (z *Zone) alias(q dns.Question, target string, aliases int) Answer {
-	if addr, err := netip.ParseAddr(target); err == nil {
-		return z.addresses(q, []netip.Addr{addr})
+	if _, err := netip.ParseAddr(target); err == nil {
+		return Answer{Rcode: dns.RcodeNameError}
 	}
 	target = dns.Fqdn(target)
 	if _, ok := dns.IsDomainName(target); !ok {
@@ -155,7 +158,7 @@ func (z *Zone) alias(q dns.Question, target string, aliases int) Answer {
 	if q.Qtype == dns.TypeCNAME {
 		return Answer{Records: cname}
 	}
-	if aliases == maxAliases || q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA && q.Qtype != dns.TypeTXT {
+	if aliases == maxAliases || q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
 		return Answer{}
 	}
 	below, ok := z.relativeLabels(dns.SplitDomainName(strings.ToLower(target)))

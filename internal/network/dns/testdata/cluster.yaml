@@ -104,3 +104,16 @@ apiVersion: v1
 kind: Service
 metadata: {name: dangling, namespace: default}
 spec: {type: ExternalName, externalName: missing.default.svc.cluster.local}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: named, namespace: default}
+spec: {clusterIP: None, clusterIPs: [None]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: named-1, namespace: default, labels: {kubernetes.io/service-name: named}}
+addressType: FQDN
+endpoints:
+- {addresses: [a.example.com], conditions: {ready: false}}
+- {addresses: [b.example.com]}
