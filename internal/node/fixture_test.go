@@ -257,6 +257,7 @@ func (v *fakeVolumes) Setup(ctx context.Context, pod *v1.Pod) error {
 func (v *fakeVolumes) Mounts(context.Context, *v1.Pod, *v1.Container, map[string]string) ([]*runtimeapi.Mount, error) {
 	return nil, nil
 }
+func (v *fakeVolumes) Groups(*v1.Pod) []int64               { return nil }
 func (v *fakeVolumes) Path(*v1.Pod, string) (string, error) { return "", nil }
 
 func (v *fakeVolumes) TearDown(_ context.Context, uid types.UID) error {

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/node/execute"
 )
 
-// objects fetches the API objects that pods refer to on demand, so that containers start with current data and Secrets are not cached.
+// objects fetches the API objects that pods refer to on demand, so that containers start with current data.
 type objects struct {
 	client   kubernetes.Interface
 	services listers.ServiceLister

@@ -23,6 +23,8 @@ type Input struct {
 	Userns    *runtimeapi.UserNamespace
 	TargetID  string // container whose PID namespace an ephemeral container joins
 	Grace     int64  // the pod's terminationGracePeriodSeconds
+	// VolumeGroups are the supplemental groups that the pod's PersistentVolumes ask for.
+	VolumeGroups []int64
 }
 
 // Config returns the CRI config of one run of a container. Its error is shown as the message of

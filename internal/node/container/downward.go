@@ -51,7 +51,7 @@ type LimitPolicy struct {
 // fieldValue returns the value of a fieldRef in an environment variable.
 func fieldValue(pod *v1.Pod, path string, node Node) (string, error) {
 	switch path {
-	case "spec.nodeName":
+	case "spec.nodeName", "spec.host": // spec.host is a legacy alias
 		return pod.Spec.NodeName, nil
 	case "spec.serviceAccountName":
 		return pod.Spec.ServiceAccountName, nil

@@ -45,19 +45,20 @@ func Hostname(pod *v1.Pod, node Node) (string, error) {
 // hostAndDomain returns the pod's host name and, for a pod with a subdomain, its domain.
 func hostAndDomain(pod *v1.Pod, node Node) (host, domain string) {
 	if pod.Spec.HostnameOverride != nil {
-		return *pod.Spec.HostnameOverride, ""
+		return truncateHostname(*pod.Spec.HostnameOverride), ""
 	}
 	host = pod.Spec.Hostname
 	if host == "" {
-		host = pod.Name
-		if len(host) > maxHostname {
-			host = strings.TrimRight(host[:maxHostname], "-.")
-		}
+		host = truncateHostname(pod.Name)
 	}
 	if pod.Spec.Subdomain != "" {
 		domain = fmt.Sprintf("%s.%s.svc.%s", pod.Spec.Subdomain, pod.Namespace, node.ClusterDomain)
 	}
 	return host, domain
+}
+
+func truncateHostname(name string) string {
+	return strings.TrimRight(name[:min(len(name), maxHostname)], "-.")
 }
 
 // maxFileName is NAME_MAX, in bytes.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/kube/saturate"
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // Defaults and bounds of the kernel's CPU controller.
@@ -31,11 +32,7 @@ const (
 	oomBestEffort = 1000
 )
 
-// systemCritical is the priority of the class system-node-critical.
-const systemCritical = 2_000_001_000
-
-// systemCriticalPods is the priority of system-cluster-critical, the lower of the two critical priority classes.
-const systemCriticalPods = 2_000_000_000
+const nodeCriticalClass = "system-node-critical"
 
 // Resources returns the cgroup values of a container.
 func Resources(pod *v1.Pod, c *v1.Container, node Node) *runtimeapi.LinuxContainerResources {
@@ -95,8 +92,7 @@ func setSwapLimit(r *runtimeapi.LinuxContainerResources, node Node, bytes int64)
 // the node's swap that equals the container's fraction of the node's memory (KEP-2400).
 func swapLimit(pod *v1.Pod, c *v1.Container, node Node) int64 {
 	request, limit := c.Resources.Requests.Memory(), c.Resources.Limits.Memory()
-	critical := pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCriticalPods
-	if !node.Limits.LimitedSwap || !node.CgroupV2 || critical || node.MemoryBytes <= 0 ||
+	if !node.Limits.LimitedSwap || !node.CgroupV2 || podlife.IsCritical(pod) || node.MemoryBytes <= 0 ||
 		qos.GetPodQOS(pod) != v1.PodQOSBurstable || request.IsZero() || request.Cmp(*limit) == 0 {
 		return 0
 	}
@@ -183,7 +179,7 @@ func pageSize(bytes int64) string {
 // OOMScore returns the container's oom_score_adj: the larger its memory request, the later it is
 // killed.
 func OOMScore(pod *v1.Pod, c *v1.Container, capacity int64) int64 {
-	if pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCritical {
+	if podlife.IsCritical(pod) && pod.Spec.PriorityClassName == nodeCriticalClass {
 		return oomGuaranteed
 	}
 	switch qos.GetPodQOS(pod) {

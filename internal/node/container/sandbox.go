@@ -3,6 +3,8 @@ package container
 import (
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // SandboxInput holds the values, other than the pod spec, needed to build a sandbox config.
@@ -80,17 +82,10 @@ func portMappings(pod *v1.Pod) []*runtimeapi.PortMapping {
 		return nil
 	}
 	var out []*runtimeapi.PortMapping
-	for _, list := range [][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
-		for _, c := range list {
-			for _, p := range c.Ports {
-				if p.HostPort != 0 {
-					out = append(out, &runtimeapi.PortMapping{
-						Protocol:      protocol(p.Protocol),
-						ContainerPort: p.ContainerPort,
-						HostPort:      p.HostPort,
-						HostIp:        p.HostIP,
-					})
-				}
+	for _, c := range pods.LongRunning(&pod.Spec) {
+		for _, p := range c.Ports {
+			if p.HostPort != 0 {
+				out = append(out, &runtimeapi.PortMapping{Protocol: protocol(p.Protocol), ContainerPort: p.ContainerPort, HostPort: p.HostPort, HostIp: p.HostIP})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/sysctl"
 )
 
@@ -35,6 +36,9 @@ func effectiveSecurityContext(pod *v1.Pod, c *v1.Container) *v1.SecurityContext 
 	out := &v1.SecurityContext{}
 	if c.SecurityContext != nil {
 		out = c.SecurityContext.DeepCopy()
+	}
+	if out.AppArmorProfile == nil { // the API server copies the annotation to the field, but not for static pods
+		out.AppArmorProfile = pods.AppArmorFromAnnotation(pod.Annotations[v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix+c.Name])
 	}
 	p := pod.Spec.SecurityContext
 	if p == nil {
@@ -97,7 +101,7 @@ func securityContext(pod *v1.Pod, c *v1.Container, node Node, in Input) (*runtim
 		Capabilities:             capabilities(sc),
 		SelinuxOptions:           selinux(sc.SELinuxOptions),
 		ReadonlyRootfs:           isTrue(sc.ReadOnlyRootFilesystem),
-		SupplementalGroups:       groups(pod),
+		SupplementalGroups:       append(groups(pod), in.VolumeGroups...),
 		SupplementalGroupsPolicy: groupsPolicy(pod),
 		NoNewPrivs:               sc.AllowPrivilegeEscalation != nil && !*sc.AllowPrivilegeEscalation,
 		Seccomp:                  seccomp,
@@ -106,7 +110,7 @@ func securityContext(pod *v1.Pod, c *v1.Container, node Node, in Input) (*runtim
 	if sc.ProcMount == nil || *sc.ProcMount != v1.UnmaskedProcMount {
 		out.MaskedPaths, out.ReadonlyPaths = slices.Concat(maskedPaths, node.Thermal), readonlyPaths
 	}
-	if in.TargetID != "" { // an ephemeral container in its target's PID namespace
+	if in.TargetID != "" && out.NamespaceOptions.Pid == runtimeapi.NamespaceMode_CONTAINER { // an ephemeral container in its target's PID namespace
 		out.NamespaceOptions.Pid, out.NamespaceOptions.TargetId = runtimeapi.NamespaceMode_TARGET, in.TargetID
 	}
 	setUser(out, sc, in.ImageUser)

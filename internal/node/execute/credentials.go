@@ -22,11 +22,12 @@ import (
 // first. Secrets that can't be read are skipped, since another one may be sufficient.
 func (e *Executor) credentials(ctx context.Context, pod *v1.Pod, image string) pullAttempt {
 	t := pullAttempt{image: image}
+	read := e.secrets.reader(ctx, pod, e.Objects.Secret)
 	for _, ref := range pod.Spec.ImagePullSecrets {
 		if ref.Name == "" {
 			continue
 		}
-		secret, err := e.Objects.Secret(ctx, pod.Namespace, ref.Name)
+		secret, err := read(pod.Namespace, ref.Name)
 		if err != nil {
 			t.unreadable = append(t.unreadable, ref.Name)
 			continue

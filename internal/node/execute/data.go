@@ -10,6 +10,9 @@ import (
 // removeData removes the pod's data directory and logs. It fails if something is still mounted there: removing would
 // delete the mounted data.
 func (e *Executor) removeData(r Request) error {
+	e.configMaps.forget(r.Pod.UID)
+	e.secrets.forget(r.Pod.UID)
+	e.handlers.forget(r.Pod.UID)
 	if err := tree.Remove(e.podDir(r.Pod)); err != nil {
 		return fmt.Errorf("remove pod directory: %w", err)
 	}

@@ -98,14 +98,20 @@ type Request struct {
 }
 
 // Executor executes actions. It is safe for concurrent use.
-type Executor struct{ Config }
+type Executor struct {
+	Config
+
+	configMaps lastRead[*v1.ConfigMap]
+	secrets    lastRead[*v1.Secret]
+	handlers   lastRead[string] // by RuntimeClass
+}
 
 // New returns an Executor.
 func New(c Config) *Executor {
 	if c.Event == nil {
 		c.Event = func(*v1.Pod, podlife.Event) {}
 	}
-	return &Executor{c}
+	return &Executor{Config: c}
 }
 
 // Do executes one action and returns when the action has finished or has been canceled through ctx.

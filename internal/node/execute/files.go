@@ -23,6 +23,11 @@ func (e *Executor) mounts(ctx context.Context, r Request, c *v1.Container, env *
 	if err != nil {
 		return nil, err
 	}
+	for i, m := range mounts { // in the order of c.VolumeMounts
+		if m.Image != nil {
+			m.Image.Image = r.Action.VolumeRefs[c.VolumeMounts[i].Name]
+		}
+	}
 	if !mountsAt(mounts, etcHosts) && (r.Pod.Spec.HostNetwork || len(r.Pod.Status.PodIPs) > 0) {
 		m, err := e.hostsMount(r.Pod, node)
 		if err != nil {

@@ -12,6 +12,8 @@ import (
 // may be repeated after a crash at any point. For each pod at most one Setup or TearDown runs at a
 // time.
 type Volumes interface {
+	// Groups returns the supplemental groups that the pod's PersistentVolumes ask for.
+	Groups(pod *v1.Pod) []int64
 	// Setup sets up all volumes of the pod. It is called before the sandbox is created, again after
 	// a failure, and again when the pod's labels or annotations have changed (downward API volumes
 	// contain them). From then until TearDown the implementation keeps the content up to date:

@@ -45,7 +45,10 @@ func (e *Executor) handler(ctx context.Context, pod *v1.Pod) (string, error) {
 	if pod.Spec.RuntimeClassName == nil || *pod.Spec.RuntimeClassName == "" {
 		return "", nil
 	}
-	handler, err := e.Objects.RuntimeHandler(ctx, *pod.Spec.RuntimeClassName)
+	read := e.handlers.reader(ctx, pod, func(ctx context.Context, _, class string) (string, error) {
+		return e.Objects.RuntimeHandler(ctx, class)
+	})
+	handler, err := read("", *pod.Spec.RuntimeClassName)
 	if err != nil {
 		return "", fmt.Errorf("runtime class %s: %w", *pod.Spec.RuntimeClassName, err)
 	}

@@ -105,7 +105,7 @@ func (e *Executor) containerConfig(ctx context.Context, r Request, c *v1.Contain
 	}
 	config, err := container.Config(r.Pod, c, node, container.Input{
 		Attempt: int(r.Action.Attempt), Hash: podlife.HashContainer(c), ImageRef: r.Action.ImageRef, ImageUser: user,
-		Env: env, Mounts: mounts, Devices: devices, Userns: userns, TargetID: target, Grace: gracePeriodSeconds(r.Pod),
+		Env: env, Mounts: mounts, Devices: devices, VolumeGroups: e.Volumes.Groups(r.Pod), Userns: userns, TargetID: target, Grace: gracePeriodSeconds(r.Pod),
 	})
 	if err == nil && e.DevicePlugins != nil {
 		err = e.DevicePlugins.AddDevices(ctx, r.Pod.UID, config)
@@ -122,8 +122,8 @@ func (e *Executor) environment(ctx context.Context, pod *v1.Pod, c *v1.Container
 		return nil, fmt.Errorf("services have not yet been read at least once, cannot construct envvars: %w", err)
 	}
 	return container.Environment(pod, c, node, container.Sources{
-		ConfigMap: func(ns, name string) (*v1.ConfigMap, error) { return e.Objects.ConfigMap(ctx, ns, name) },
-		Secret:    func(ns, name string) (*v1.Secret, error) { return e.Objects.Secret(ctx, ns, name) },
+		ConfigMap: e.configMaps.reader(ctx, pod, e.Objects.ConfigMap),
+		Secret:    e.secrets.reader(ctx, pod, e.Objects.Secret),
 		Services:  services,
 		Volume:    func(name string) (string, error) { return e.Volumes.Path(pod, name) },
 	})

@@ -32,7 +32,7 @@ func terminationMessage(s *runtimeapi.ContainerStatus, inst podlife.Instance) st
 	if text == "" && inst.ExitCode != 0 && policy == string(v1.TerminationMessageFallbackToLogsOnError) && s.GetLogPath() != "" {
 		text = logTail(s.GetLogPath())
 	}
-	text = strings.ToValidUTF8(text, "\uFFFD") // the API server would replace invalid bytes too
+	text = string([]rune(text)) // replaces each invalid byte with U+FFFD, as encoding the status would
 	switch {
 	case text == "":
 		return inst.Message

@@ -119,3 +119,13 @@ func (d *decision) podReady(subject string) bool {
 	}
 	return false
 }
+
+// volumeRefs returns the images that were resolved for the pod's image volumes. Containers mount these and not the tags,
+// which may since have moved to an image that the pod has no access to.
+func (d *decision) volumeRefs() map[string]string {
+	refs := make(map[string]string, len(d.mem.Volumes))
+	for name, m := range d.mem.Volumes {
+		refs[name] = m.Ref
+	}
+	return refs
+}

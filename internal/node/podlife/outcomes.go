@@ -175,6 +175,9 @@ func (d *decision) applyStart(o Outcome) {
 	}
 	v.mem.StartFailure = &Waiting{Reason: o.Reason, Message: o.Message, Hint: o.Hint}
 	v.mem.Image = ImageMemory{} // the next start applies the pull policy again
+	for _, mount := range v.spec.VolumeMounts {
+		delete(d.mem.Volumes, mount.Name)
+	}
 	r := &v.mem.StartRetry
 	r.Failures++
 	r.At = d.in.Now.Add(backOff(d.in.Policy.RetryInitial, d.in.Policy.RetryMax, r.Failures))

@@ -89,16 +89,17 @@ type Action struct {
 	Kind Kind
 	Why  string
 
-	Container   string        // container name in the spec
-	ContainerID string        // ID of an existing container
-	SandboxID   string        // sandbox to stop, remove or start the container in
-	Attempt     uint32        // attempt number of the new sandbox or container
-	Image       string        // image to pull, as named in the spec
-	ImageRef    string        // image to run, as returned by the pull
-	Volume      string        // image volume that the image is pulled for
-	Hook        HookName      // lifecycle hook to run
-	Grace       time.Duration // time until KILL, or the hook's timeout (0 means none)
-	KeepLogs    bool          // RemoveContainer: keep the log until the pod is deleted
+	Container   string            // container name in the spec
+	ContainerID string            // ID of an existing container
+	SandboxID   string            // sandbox to stop, remove or start the container in
+	Attempt     uint32            // attempt number of the new sandbox or container
+	Image       string            // image to pull, as named in the spec
+	ImageRef    string            // image to run, as returned by the pull
+	Volume      string            // image volume that the image is pulled for
+	VolumeRefs  map[string]string // images to mount, as returned by the pulls, by volume name
+	Hook        HookName          // lifecycle hook to run
+	Grace       time.Duration     // time until KILL, or the hook's timeout (0 means none)
+	KeepLogs    bool              // RemoveContainer: keep the log until the pod is deleted
 	// CgroupAllocation holds the resources currently applied to the pod's cgroup. An EnsureCgroup action reapplies them,
 	// or uses the spec's if CgroupAllocation is nil. Target holds the new resources for a ResizePod action.
 	CgroupAllocation, Target *Allocation

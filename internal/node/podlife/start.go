@@ -45,7 +45,7 @@ func (d *decision) requestStart(v *containerState, attempt int, id, why string) 
 		ID: fmt.Sprintf("start:%s:%d", v.spec.Name, attempt), Kind: StartContainer,
 		Container: v.spec.Name, ContainerID: id, SandboxID: d.sandbox().ID,
 		Attempt: uint32(attempt), Image: v.spec.Image, ImageRef: v.mem.Image.Ref, Why: why,
-		CgroupAllocation: d.outdatedCgroupAllocation(),
+		CgroupAllocation: d.outdatedCgroupAllocation(), VolumeRefs: d.volumeRefs(),
 	})
 	if len(d.out.Actions) == before {
 		return

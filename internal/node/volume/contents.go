@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 
@@ -45,6 +44,9 @@ func (c contentVolume) setUp(_ context.Context, m *Manager, v *podVolume, in *in
 	payload, err := c.payload(v.pod, in, m.allocatable())
 	if err != nil && written(v.dir) {
 		in.stale = errors.Join(in.stale, fmt.Errorf("volume %q keeps its old contents: %w", v.name, err))
+		if m.cfg.Events != nil {
+			m.cfg.Events.Event(v.pod, v1.EventTypeWarning, "FailedMount", (&SetupError{v.name, err}).Error())
+		}
 		return nil
 	}
 	if err != nil {
@@ -57,8 +59,7 @@ func (c contentVolume) write(v *podVolume, payload Payload) error {
 	if err := os.MkdirAll(filepath.Dir(v.dir), volumeDirMode); err != nil {
 		return err
 	}
-	fresh, err := makeDir(v.dir, 0o777)
-	if err != nil {
+	if err := makeDir(v.dir, 0o777); err != nil {
 		return err
 	}
 	if c.tmpfs {
@@ -66,7 +67,7 @@ func (c contentVolume) write(v *podVolume, payload Payload) error {
 		if err != nil {
 			return err
 		}
-		if fresh = !is; fresh {
+		if !is {
 			if err := mountTmpfs(v.dir, tmpfsMode, 0); err != nil {
 				return err
 			}
@@ -76,7 +77,7 @@ func (c contentVolume) write(v *podVolume, payload Payload) error {
 	if _, err := writeAtomic(v.dir, payload, func(directory string) error { return setGroup(directory, group, true, nil) }); err != nil {
 		return err
 	}
-	if !fresh || group == nil {
+	if group == nil || groupFits(v.dir, *group, true) {
 		return nil
 	}
 	dir, err := os.Open(v.dir)
@@ -157,7 +158,9 @@ func (p projectedContents) payload(pod *v1.Pod, in *inputs, allocatable v1.Resou
 		if size += part.size(); size > maxPayloadSize {
 			return nil, errPayloadTooLarge
 		}
-		maps.Copy(out, part)
+		for name, file := range part {
+			out[filepath.Clean(name)] = file
+		}
 	}
 	return out, errors.Join(errs...)
 }
@@ -184,7 +187,7 @@ func (p projectedContents) source(i int, pod *v1.Pod, in *inputs, allocatable v1
 	case s.ClusterTrustBundle != nil:
 		return trustBundleFile(in, s.ClusterTrustBundle, mode, user, own)
 	}
-	return nil, errors.New("this projected volume source type is not supported on this node")
+	return Payload{}, nil // the API accepts an empty source
 }
 
 func configMapFiles(in *inputs, namespace, name string, items []v1.KeyToPath, mode *int32, user *int64, optional bool) (Payload, error) {

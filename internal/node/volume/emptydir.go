@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	resourcehelper "k8s.io/component-helpers/resource"
 
-	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/kube/saturate"
+	"github.com/proa-project/proa/internal/node/container"
 )
 
 // tmpfsMode is the kernel's default mode for a tmpfs, and therefore the mode of the kubelet's memory-backed volumes.
@@ -46,17 +47,9 @@ func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, mem
 	if source.Mode != nil {
 		mode = unixMode(*source.Mode)
 	}
-	isNew, err := makeDir(dir, mode)
-	if err != nil {
-		return err
-	}
 	var mount func() error
 	switch {
 	case source.Medium == v1.StorageMediumDefault:
-		if !isNew {
-			return nil
-		}
-		return setGroup(dir, fsGroup(pod), false, nil)
 	case source.Medium == v1.StorageMediumMemory:
 		mount = func() error { return mountTmpfs(dir, mode, memorySize(pod, source.SizeLimit, memoryBytes)) }
 	case strings.HasPrefix(string(source.Medium), string(v1.StorageMediumHugePages)):
@@ -68,13 +61,37 @@ func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, mem
 	default:
 		return fmt.Errorf("unknown storage medium %q", source.Medium)
 	}
-	if is, err := mounted(dir); err != nil || is {
+	return createEmptyDir(dir, mode, fsGroup(pod), mount)
+}
+
+// createEmptyDir creates dir, calls mount unless it is nil, and sets the mode and group. A marker file exists meanwhile, so
+// that the next call completes a setup that was interrupted.
+func createEmptyDir(dir string, mode fs.FileMode, group *int64, mount func() error) error {
+	marker := dir + ".pending" // volume names contain no dots
+	isMounted, err := mounted(dir)
+	if err != nil || (isMounted || mount == nil && exists(dir)) && !exists(marker) {
 		return err
 	}
-	if err := mount(); err != nil {
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		return err
 	}
-	return setGroup(dir, fsGroup(pod), false, nil)
+	if err := makeDir(dir, mode); err != nil {
+		return err
+	}
+	if mount != nil && !isMounted {
+		if err := mount(); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(os.Chmod(dir, mode), setGroup(dir, group, false, nil)); err != nil {
+		return err
+	}
+	return os.Remove(marker)
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }
 
 // unixMode converts Unix mode bits, including sticky, setuid and setgid, to an fs.FileMode.
@@ -88,23 +105,23 @@ func unixMode(bits int32) fs.FileMode {
 	return mode
 }
 
-// makeDir makes dir with exactly this mode, regardless of the umask. isNew is false if dir already existed.
-func makeDir(dir string, mode fs.FileMode) (isNew bool, err error) {
-	err = os.Mkdir(dir, mode)
+// makeDir makes dir with exactly this mode, regardless of the umask. An existing directory keeps its mode.
+func makeDir(dir string, mode fs.FileMode) error {
+	err := os.Mkdir(dir, mode)
 	if errors.Is(err, fs.ErrExist) {
-		return false, nil
+		return nil
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
-	return true, os.Chmod(dir, mode)
+	return os.Chmod(dir, mode)
 }
 
 // memorySize returns the size of a memory-backed volume: the smallest of its sizeLimit, the pod's memory limit and
 // the node's memory. A result of 0 selects the kernel's default, half of RAM.
 func memorySize(pod *v1.Pod, limit *resource.Quantity, memoryBytes int64) int64 {
 	size := memoryBytes
-	for _, candidate := range []int64{podMemoryLimit(pod), quantityOrZero(limit)} {
+	for _, candidate := range []int64{container.PodResources(pod).MemoryLimitInBytes, quantityOrZero(limit)} {
 		if candidate > 0 && (size == 0 || candidate < size) {
 			size = candidate
 		}
@@ -117,25 +134,6 @@ func quantityOrZero(q *resource.Quantity) int64 {
 		return 0
 	}
 	return saturate.Value(*q)
-}
-
-// podMemoryLimit returns the pod-level memory limit if set. Otherwise it returns the sum of the container limits, or
-// 0 if any container is unlimited.
-func podMemoryLimit(pod *v1.Pod) int64 {
-	if pod.Spec.Resources != nil {
-		if q, ok := pod.Spec.Resources.Limits[v1.ResourceMemory]; ok {
-			return saturate.Value(q)
-		}
-	}
-	var sum int64
-	for _, c := range pods.LongRunning(&pod.Spec) {
-		q, ok := c.Resources.Limits[v1.ResourceMemory]
-		if !ok {
-			return 0
-		}
-		sum = saturate.Add(sum, saturate.Value(q))
-	}
-	return sum
 }
 
 func mountTmpfs(dir string, mode fs.FileMode, size int64) error {
@@ -176,11 +174,9 @@ func mountHugePages(dir string, mode fs.FileMode, pageSize resource.Quantity) er
 func hugePageSize(pod *v1.Pod, medium v1.StorageMedium) (resource.Quantity, error) {
 	wanted := strings.TrimPrefix(strings.TrimPrefix(string(medium), string(v1.StorageMediumHugePages)), "-")
 	requested := map[string]bool{}
-	for _, c := range allContainers(pod) {
-		for name := range c.Resources.Requests {
-			if size, ok := strings.CutPrefix(string(name), v1.ResourceHugePagesPrefix); ok {
-				requested[size] = true
-			}
+	for name := range resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{}) {
+		if size, ok := strings.CutPrefix(string(name), v1.ResourceHugePagesPrefix); ok {
+			requested[size] = true
 		}
 	}
 	switch {

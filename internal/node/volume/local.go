@@ -99,7 +99,7 @@ func (l local) mountDevice(v *podVolume, target string) error {
 			return cmp.Or(err, fmt.Errorf("%s has no file system, and a read-only volume is never formatted", l.path))
 		}
 	}
-	return mounter.FormatAndMount(l.path, target, l.fsType, v.persistent.Spec.MountOptions)
+	return mounter.FormatAndMount(l.path, target, l.fsType, mountOptions(v.persistent))
 }
 
 // expander returns a function that expands the file system on a device that has grown. Directories and raw devices need no

@@ -18,6 +18,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/record"
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/proa-project/proa/internal/kube/pods"
@@ -58,6 +59,8 @@ type Config struct {
 	Claims *expansion.Claims
 	// Node returns this node's API object, for volumes with node affinity. May be nil.
 	Node func() *v1.Node
+	// Events records failed updates of volumes. May be nil.
+	Events record.EventRecorder
 	// Now returns the current time. If nil, the system clock is used.
 	Now func() time.Time
 	Log *slog.Logger

@@ -66,9 +66,6 @@ func makeMountPoint(dir, path string, mount *runtimeapi.Mount) error {
 		return err
 	}
 	defer root.Close()
-	if _, err := root.Stat(path); err == nil {
-		return nil
-	}
 	if mount.Image == nil {
 		source, err := os.Stat(mount.HostPath)
 		if err != nil {
@@ -78,10 +75,21 @@ func makeMountPoint(dir, path string, mount *runtimeapi.Mount) error {
 			return makeMountFile(root, path)
 		}
 	}
+	// The volume's links lead into a directory that the next update deletes, which would detach the mount. As in the
+	// kubelet, the mount point therefore takes the place of such a link.
+	top, _, _ := strings.Cut(path, "/")
+	if target, err := root.Readlink(top); err == nil && target == filepath.Join(dataLink, top) {
+		if err := root.Remove(top); err != nil {
+			return err
+		}
+	}
 	return root.MkdirAll(path, 0o755)
 }
 
 func makeMountFile(root *os.Root, path string) error {
+	if _, err := root.Stat(path); err == nil {
+		return nil
+	}
 	if err := root.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}

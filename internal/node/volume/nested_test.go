@@ -15,7 +15,7 @@ func TestMakeNestedMountPoints(t *testing.T) {
 	if err := os.WriteFile(file, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	payload := Payload{"app.ini": {Data: []byte("a"), Mode: 0o644}}
+	payload := Payload{"app.ini": {Data: []byte("a"), Mode: 0o644}, "dir/b": {}, "key": {}}
 	own := func(string) error { return nil }
 	if _, err := writeAtomic(config, payload, own); err != nil {
 		t.Fatal(err)
@@ -35,12 +35,14 @@ func TestMakeNestedMountPoints(t *testing.T) {
 	mount("data", file, "/etc/app/one/file")
 	mount("data", data, "/etc/app/tls/deeper") // in the volume at tls, not in the ConfigMap
 	mount("data", data, "/etc/application")
+	mount("data", data, "/etc/app/dir/inner")
+	mount("data", data, "/etc/app/key")
 	for range 2 { // a second container of the pod, or a restart
 		if err := makeNestedMountPoints(pod, container, mounts); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want := map[string]fs.FileMode{"tls": fs.ModeDir, "one": fs.ModeDir, "one/file": 0, "app.ini": 0}
+	want := map[string]fs.FileMode{"tls": fs.ModeDir, "one": fs.ModeDir, "one/file": 0, "app.ini": 0, "dir/inner": fs.ModeDir, "key": fs.ModeDir}
 	check := func() {
 		t.Helper()
 		for path, kind := range want {

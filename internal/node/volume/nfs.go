@@ -32,7 +32,7 @@ func (n nfs) setUp(ctx context.Context, _ *Manager, v *podVolume, _ *inputs) err
 		options = append(options, "ro")
 	}
 	if v.persistent != nil {
-		options = append(options, v.persistent.Spec.MountOptions...)
+		options = append(options, mountOptions(v.persistent)...)
 	}
 	args := []string{"-t", "nfs"}
 	if options = slices.Compact(options); len(options) > 0 {

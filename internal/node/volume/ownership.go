@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -31,7 +32,8 @@ func fsGroup(pod *v1.Pod) *int64 {
 // setGroup recursively changes the group of the tree at root, grants the group read access (and write access unless
 // readOnly), and sets the set-group-ID bit of directories, so that new files get the group too. A nil group changes
 // nothing. Symbolic links are changed, not followed. With policy OnRootMismatch nothing is changed if root has the
-// group and its permissions already.
+// group and its permissions already. As in the kubelet, files that cannot be changed, such as those on NFS with
+// root squashing, are skipped.
 func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupChangePolicy) error {
 	if group == nil {
 		return nil
@@ -45,14 +47,23 @@ func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupCha
 	}
 	// Walk changes the root directory last. After a crash midway, the root therefore still has its old group, and
 	// the OnRootMismatch policy does not skip the retry.
-	return tree.Walk(context.Background(), root, func(e tree.Entry) error {
+	var refused error
+	err := tree.Walk(context.Background(), root, func(e tree.Entry) error {
 		handle, err := e.Handle()
 		if err != nil {
 			return err
 		}
 		defer handle.Close()
-		return giveToGroup(handle, int(*group), bits)
+		err = giveToGroup(handle, int(*group), bits)
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, errors.ErrUnsupported) {
+			refused, err = err, nil
+		}
+		return err
 	})
+	if refused != nil {
+		slog.Warn("Failed to apply fsGroup to some files", "volume", root, "err", refused)
+	}
+	return err
 }
 
 // giveToGroup sets the group of an open file and adds the permission bits. It takes a handle rather than a path,

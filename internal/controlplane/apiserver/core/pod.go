@@ -94,7 +94,7 @@ func appArmorFromAnnotations(ctx context.Context, pod *v1.Pod) {
 		if !annotated || c.SecurityContext != nil && c.SecurityContext.AppArmorProfile != nil {
 			continue
 		}
-		profile := podspec.AppArmorFromAnnotation(value)
+		profile := pods.AppArmorFromAnnotation(value)
 		if len(podspec.CheckAppArmor(profile, field.NewPath(""))) > 0 {
 			profile = nil
 		}

@@ -40,3 +40,12 @@ func TestAmbientCapabilitiesAreIgnored(t *testing.T) {
 		t.Errorf("capabilities = %+v, want the defaults", c)
 	}
 }
+
+func TestEmptyEntrypointRunsTheCmd(t *testing.T) {
+	in := plain()
+	in.Config.Command, in.Config.Args = nil, nil
+	in.Image.Entrypoint, in.Image.Cmd = []string{""}, []string{"app"}
+	if got, err := arguments(&in); err != nil || !slices.Equal(got, []string{"app"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -66,3 +66,11 @@ func TestNULInAMountPathIsRejected(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAVolumeAtSysKeepsItsCgroups(t *testing.T) {
+	in := plain()
+	in.Config.Mounts = []*runtimeapi.Mount{{HostPath: "/sys", ContainerPath: "/sys"}}
+	if m, covered := mountsOf(t, in)["/sys/fs/cgroup"]; covered {
+		t.Errorf("covered by %v", m)
+	}
+}

@@ -35,6 +35,9 @@ func setMounts(in *Input, s *specs.Spec) error {
 			pod = slices.DeleteFunc(pod, belowDev)
 		}
 	}
+	if taken["/sys"] || taken["/sys/fs"] { // do not cover the volume's cgroups, which monitoring agents read
+		kernel = slices.DeleteFunc(kernel, func(m specs.Mount) bool { return m.Type == "cgroup" })
+	}
 	s.Mounts = slices.Concat(kernel, pod, free(volumeMounts(in)), own)
 	sort.SliceStable(s.Mounts, func(i, j int) bool {
 		return depth(s.Mounts[i].Destination) < depth(s.Mounts[j].Destination)

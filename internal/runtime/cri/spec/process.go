@@ -32,7 +32,9 @@ func setProcess(in *Input, s *specs.Spec) error {
 func arguments(in *Input) ([]string, error) {
 	command, args := in.Config.Command, in.Config.Args
 	if len(command) == 0 {
-		command = in.Image.Entrypoint
+		if !slices.Equal(in.Image.Entrypoint, []string{""}) { // ENTRYPOINT [""] resets the base image's entrypoint
+			command = in.Image.Entrypoint
+		}
 		if len(args) == 0 {
 			args = in.Image.Cmd
 		}

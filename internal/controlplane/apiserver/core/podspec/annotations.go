@@ -171,18 +171,3 @@ func matchLocalhost(annotation string, name *string, at *field.Path, kind string
 	}
 	return nil
 }
-
-// AppArmorFromAnnotation converts a legacy AppArmor annotation value to a profile. It returns nil if the value is
-// invalid.
-func AppArmorFromAnnotation(value string) *v1.AppArmorProfile {
-	local, isLocal := strings.CutPrefix(value, profileLocalhostPrefix)
-	switch {
-	case value == profileUnconfined:
-		return &v1.AppArmorProfile{Type: v1.AppArmorProfileTypeUnconfined}
-	case value == v1.DeprecatedAppArmorBetaProfileRuntimeDefault:
-		return &v1.AppArmorProfile{Type: v1.AppArmorProfileTypeRuntimeDefault}
-	case isLocal && local != "":
-		return &v1.AppArmorProfile{Type: v1.AppArmorProfileTypeLocalhost, LocalhostProfile: &local}
-	}
-	return nil
-}

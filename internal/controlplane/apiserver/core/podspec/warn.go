@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // warner collects the warnings for one pod spec. warner.at is the field path of the enclosing template, such as
@@ -204,7 +205,7 @@ func (w *warner) appArmor(c *v1.Container) {
 	if w.at == nil || !set || c.SecurityContext != nil && c.SecurityContext.AppArmorProfile != nil {
 		return
 	}
-	if p := appArmorOf(w.spec, c); p == nil || !equality.Semantic.DeepEqual(p, AppArmorFromAnnotation(value)) {
+	if p := appArmorOf(w.spec, c); p == nil || !equality.Semantic.DeepEqual(p, pods.AppArmorFromAnnotation(value)) {
 		w.add(w.annotation(key), "%s", DeprecatedAppArmor)
 	}
 }
