@@ -91,7 +91,7 @@ func (c Config) eviction(images *imagegc.Collector) evict.Config {
 		// Remove dead containers first, because they keep their images in use.
 		containersErr := c.Agent.RemoveDeadContainers(ctx)
 		_, err := images.RemoveUnused(ctx)
-		return errors.Join(containersErr, err)
+		return errors.Join(containersErr, err, awaitDeletions(ctx, c.Stats.Node))
 	}
 	e.Pressure = func(pressure map[v1.NodeConditionType]bool) {
 		c.Pressure(pressure)
