@@ -362,6 +362,15 @@ func TestUpdateOfADriver(t *testing.T) {
 	if what := <-deleted; what != "spec.driver=gpu.example.com,spec.nodeName=n1" {
 		t.Errorf("deleted %s", what)
 	}
+	eventually(t, "the deletion is recorded", func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.lost["gpu.example.com"].IsZero()
+	})
+	release, err := r.Register(t.Context(), plugins.Plugin{Name: "gpu.example.com", Endpoint: filepath.Join(dir, "dead.sock"), Versions: before.services})
+	must(t, err)
+	defer release(t.Context())
+	eventually(t, "the slices of an instance that never responds are deleted too", func() bool { return len(deleted) > 0 })
 }
 
 // TestHealth checks what the status of a container says of its devices, until the driver's word is

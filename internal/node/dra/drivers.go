@@ -28,6 +28,9 @@ func (m *Manager) Register(_ context.Context, p plugins.Plugin) (release func(co
 	all := append(m.drivers[p.Name], d)
 	slices.SortStableFunc(all, func(a, b *driver) int { return a.Started.Compare(b.Started) })
 	m.drivers[p.Name] = all
+	if m.lost[p.Name].IsZero() { // its slices were deleted, but this instance may publish new ones
+		delete(m.lost, p.Name)
+	}
 	m.updateLost(p.Name)
 	waiting := m.waiting[p.Name]
 	delete(m.waiting, p.Name)
