@@ -39,7 +39,7 @@ type ContainerKeeper interface {
 // StreamKeeper connects to processes in containers.
 type StreamKeeper interface {
 	Exec(ctx context.Context, e keeper.Exec) (keeper.ExecSession, error)
-	Attach(ctx context.Context, id string) (keeper.AttachSession, error)
+	Attach(ctx context.Context, id string, withStdin bool) (keeper.AttachSession, error)
 }
 
 // Watcher reads the state of sandboxes and containers.

@@ -180,7 +180,7 @@ func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 	if tty != st.s.configOf(c).Tty {
 		return newError(codes.InvalidArgument, "attach: the container has tty=%t, but the request has tty=%t", st.s.configOf(c).Tty, tty)
 	}
-	session, err := st.s.cfg.Keeper.Attach(ctx, c.id)
+	session, err := st.s.cfg.Keeper.Attach(ctx, c.id, in != nil)
 	if err != nil {
 		return err
 	}

@@ -50,8 +50,8 @@ type Keeper interface {
 	// Exec starts another process in a running container. The process is killed when the session is closed or the calling
 	// process exits.
 	Exec(ctx context.Context, e Exec) (ExecSession, error)
-	// Attach connects to the streams of the container's init process.
-	Attach(ctx context.Context, id string) (AttachSession, error)
+	// Attach connects to the streams of the container's init process. A session without stdin does not use up StdinOnce.
+	Attach(ctx context.Context, id string, withStdin bool) (AttachSession, error)
 	// Resize sets the terminal size of a container with TTY.
 	Resize(ctx context.Context, id string, size WindowSize) error
 	// ReopenLog opens LogPath again, after the caller has moved the old file away.

@@ -138,3 +138,9 @@ type remoteError struct {
 
 func (e *remoteError) Error() string { return e.message }
 func (e *remoteError) Unwrap() error { return e.is }
+
+// AttachRequest is the request of MethodAttach.
+type AttachRequest struct {
+	IDRequest
+	NoStdin bool `json:",omitempty"`
+}

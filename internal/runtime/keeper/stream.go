@@ -180,8 +180,8 @@ func (s *execSession) Close() error {
 }
 
 // Attach connects to a container's streams; see [Keeper].
-func (c *Client) Attach(ctx context.Context, id string) (AttachSession, error) {
-	conn, body, files, err := c.roundTrip(ctx, MethodAttach, IDRequest{id})
+func (c *Client) Attach(ctx context.Context, id string, withStdin bool) (AttachSession, error) {
+	conn, body, files, err := c.roundTrip(ctx, MethodAttach, AttachRequest{IDRequest{id}, !withStdin})
 	if err != nil {
 		return nil, err
 	}

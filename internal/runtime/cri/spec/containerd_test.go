@@ -49,3 +49,22 @@ func TestEmptyEntrypointRunsTheCmd(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+func TestImageVariablesWithoutAValueAreUnset(t *testing.T) {
+	in := plain()
+	in.Image.Env = []string{"FOO", "", "A="}
+	if got := environment(&in); slices.Contains(got, "FOO") || slices.Contains(got, "") || !slices.Contains(got, "A=") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTheUsersOwnGroupIsNotSupplementary(t *testing.T) {
+	in := Input{Passwd: []byte("root:x:0:0::/:\n"), Group: []byte("root:x:0:root\nwheel:x:10:root\n")}
+	u, err := lookup(&in, "0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := memberships(&in, u); !slices.Equal(got, []int{10}) {
+		t.Errorf("got %v", got)
+	}
+}

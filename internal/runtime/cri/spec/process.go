@@ -66,7 +66,9 @@ func environment(in *Input) []string {
 	}
 	env.set("HOSTNAME=" + cmp.Or(in.Pod.GetHostname(), in.Host.Hostname))
 	for _, v := range in.Image.Env {
-		env.set(v)
+		if strings.Contains(v, "=") { // a bare name leaves the variable unset
+			env.set(v)
+		}
 	}
 	for _, kv := range in.Config.Envs {
 		env.set(kv.Key + "=" + string(kv.Value))

@@ -42,7 +42,7 @@ func setUser(in *Input, s *specs.Spec) error {
 	// The supplementary groups include the primary group, as they do after a login.
 	groups := []int{gid}
 	if sc.GetSupplementalGroupsPolicy() != runtimeapi.SupplementalGroupsPolicy_Strict {
-		groups = append(groups, u.Sgids...)
+		groups = append(groups, memberships(in, u)...)
 	}
 	for _, g := range sc.GetSupplementalGroups() {
 		groups = append(groups, int(g))
@@ -52,6 +52,15 @@ func setUser(in *Input, s *specs.Spec) error {
 		return err
 	}
 	return validID("user", int64(u.Uid))
+}
+
+// memberships returns the groups in /etc/group that list the user. Like containerd, it omits the group that is named after
+// the user, so that runAsGroup replaces it.
+func memberships(in *Input, u *user.ExecUser) []int {
+	// Both files have already been parsed without errors.
+	users, _ := user.ParsePasswdFilter(bytes.NewReader(in.Passwd), func(p user.User) bool { return p.Uid == u.Uid })
+	own, _ := user.ParseGroupFilter(bytes.NewReader(in.Group), func(g user.Group) bool { return len(users) > 0 && g.Name == users[0].Name })
+	return slices.DeleteFunc(u.Sgids, func(gid int) bool { return len(own) > 0 && gid == own[0].Gid })
 }
 
 // userName returns the user's name or UID. group is set only if the user comes from the image as "user:group".

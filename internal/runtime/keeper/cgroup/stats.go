@@ -80,7 +80,7 @@ func (h Hierarchies) statsV1(path string, s *keeper.Stats) {
 			Usage: readNumber(filepath.Join(dir, "memory.usage_in_bytes")),
 			RSS:   m["total_rss"], Cache: m["total_cache"], Swap: m["total_swap"],
 			Limit:      readNumber(filepath.Join(dir, "memory.limit_in_bytes")),
-			PageFaults: m["total_pgfault"], MajorPageFaults: m["total_pgmajfault"],
+			PageFaults: m["pgfault"], MajorPageFaults: m["pgmajfault"], // without child cgroups, as in cAdvisor
 			OOMKills: h.OOMKills(path),
 		}
 		if s.Memory.Limit > noLimit {

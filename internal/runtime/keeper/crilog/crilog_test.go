@@ -217,6 +217,22 @@ func TestSlowClientDoesNotBlockTheStream(t *testing.T) {
 	remove()
 }
 
+func TestClientThatPausesLosesNothing(t *testing.T) {
+	tee, chunk := &Tee{}, make([]byte, clientBuffer/4)
+	r, w := pipe(t)
+	tee.Add(w)
+	go func() {
+		for range 12 {
+			tee.Write(chunk)
+		}
+		tee.Close()
+	}()
+	time.Sleep(time.Second)
+	if n, err := io.Copy(io.Discard, r); err != nil || n != 3*clientBuffer {
+		t.Errorf("got %d bytes, %v", n, err)
+	}
+}
+
 func BenchmarkSplitter(b *testing.B) {
 	chunk := bytes.Repeat([]byte(strings.Repeat("0123456789", 10)+"\n"), chunkSize/101)
 	s := Splitter{Stream: Stdout}

@@ -9,9 +9,9 @@ import (
 const (
 	// clientBuffer is how many bytes an attached client may lag behind.
 	clientBuffer = 1 << 20
-	// clientTimeout is how long a client with a full buffer may block the container. After the timeout, output for that
-	// client is dropped until it has drained its buffer.
-	clientTimeout = 200 * time.Millisecond
+	// clientTimeout is how long a client with a full buffer may block the container. After the timeout, the client's
+	// stream ends, so that it never has a gap.
+	clientTimeout = 10 * time.Second
 	// maxBeginning is how many bytes of a new stream are kept for the first client. `kubectl run -it` attaches a moment
 	// after the container has started, and would miss the prompt of a shell or all the output of a short command. If a
 	// process writes more than this, it is assumed not to be interactive and nothing is kept.
@@ -42,13 +42,12 @@ type client struct {
 
 	done chan struct{} // closed when the pipe is closed
 
-	mu       sync.Mutex
-	queue    [][]byte
-	free     int // bytes of clientBuffer that are not in use
-	skipping bool
-	ended    bool          // no more chunks will come
-	changed  chan struct{} // notified when queue or ended changes; capacity 1
-	freed    chan struct{} // notified when buffer space is freed; capacity 1
+	mu      sync.Mutex
+	queue   [][]byte
+	free    int           // bytes of clientBuffer that are not in use
+	ended   bool          // no more chunks will come
+	changed chan struct{} // notified when queue or ended changes; capacity 1
+	freed   chan struct{} // notified when buffer space is freed; capacity 1
 }
 
 // Add sends the stream into pipe from now on. The pipe is closed at the end of the stream, or when the returned
@@ -142,10 +141,7 @@ func (c *client) send(chunk []byte) {
 		c.mu.Lock()
 		// An empty queue accepts any chunk, even one larger than the buffer.
 		fits := c.free >= len(chunk) || c.free == clientBuffer
-		if c.skipping && c.free == clientBuffer {
-			c.skipping = false
-		}
-		if c.ended || c.skipping {
+		if c.ended {
 			c.mu.Unlock()
 			return
 		}
@@ -165,9 +161,7 @@ func (c *client) send(chunk []byte) {
 		select {
 		case <-c.freed:
 		case <-timeout:
-			c.mu.Lock()
-			c.skipping = true
-			c.mu.Unlock()
+			c.end()
 			return
 		}
 	}

@@ -153,7 +153,7 @@ type attachment struct {
 }
 
 // Attach connects to the streams of a container.
-func (k *Keeper) Attach(ctx context.Context, id string) (keeper.AttachSession, error) {
+func (k *Keeper) Attach(ctx context.Context, id string, withStdin bool) (keeper.AttachSession, error) {
 	if err := k.begin(ctx, "Attach"); err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (k *Keeper) Attach(ctx context.Context, id string) (keeper.AttachSession, e
 	if !c.status.TTY {
 		a.err = c.errs.join()
 	}
-	if c.stdin != nil {
+	if c.stdin != nil && withStdin {
 		a.stdin = &stdin{c: c}
 	}
 	return a, nil

@@ -408,7 +408,7 @@ func reopenLog(t *testing.T, x Target) {
 	r := x.Request(t, sb, "c", "cat")
 	r.Stdin = true
 	must[keeper.ContainerStatus](t)(x.Keeper.Run(ctx, r))
-	a := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID))
+	a := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID, true))
 	defer a.Close()
 	_, err := io.WriteString(a.Stdin(), "old\n")
 	check(t, err)
@@ -518,12 +518,12 @@ func attach(t *testing.T, x Target) {
 	r := x.Request(t, sb, "c", "cat")
 	r.Stdin = true
 	must[keeper.ContainerStatus](t)(x.Keeper.Create(ctx, r))
-	_, err := x.Keeper.Attach(ctx, r.ID)
+	_, err := x.Keeper.Attach(ctx, r.ID, true)
 	wantErr(t, err, keeper.ErrNotRunning)
 	must[keeper.ContainerStatus](t)(x.Keeper.Start(ctx, r.ID))
-	one := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID))
+	one := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID, true))
 	defer one.Close()
-	two := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID))
+	two := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID, true))
 	defer two.Close()
 	if one.Stderr() == nil {
 		t.Fatal("no stderr")
@@ -554,7 +554,12 @@ func attachStdinOnce(t *testing.T, x Target) {
 	r := x.Request(t, sb, "c", "cat")
 	r.Stdin, r.StdinOnce = true, true
 	must[keeper.ContainerStatus](t)(x.Keeper.Run(ctx, r))
-	a := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID))
+	watcher := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID, false))
+	if watcher.Stdin() != nil {
+		t.Error("a session without stdin has one")
+	}
+	check(t, watcher.Close())
+	a := must[keeper.AttachSession](t)(x.Keeper.Attach(ctx, r.ID, true))
 	defer a.Close()
 	_, err := io.WriteString(a.Stdin(), "once\n")
 	check(t, err)

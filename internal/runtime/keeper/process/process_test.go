@@ -76,8 +76,8 @@ func TestAdopted(t *testing.T) {
 		script string
 		want   Exit
 	}{
-		{"sleep 0.2; exit 7", Exit{Known: true, Code: 7}},
-		{"sleep 0.2; kill -9 $$", Exit{Known: true, Code: 137, Signal: 9}},
+		{"sleep 2; exit 7", Exit{Known: true, Code: 7}},
+		{"sleep 2; kill -9 $$", Exit{Known: true, Code: 137, Signal: 9}},
 	} {
 		p, err := Watch(grandchild(t, c.script), 0)
 		if err != nil {
@@ -96,7 +96,7 @@ func TestAdopted(t *testing.T) {
 // TestEndedBeforeAdoption checks that a pidfd that was opened before a process ended tells its exit status after it was
 // reaped.
 func TestEndedBeforeAdoption(t *testing.T) {
-	pid := grandchild(t, "sleep 0.1; exit 5")
+	pid := grandchild(t, "sleep 2; exit 5")
 	first, err := Watch(pid, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func TestEndedBeforeAdoption(t *testing.T) {
 }
 
 func TestExitStatusSurvivesPIDReuse(t *testing.T) {
-	first, err := Watch(grandchild(t, "sleep 0.5; exit 5"), 0)
+	first, err := Watch(grandchild(t, "sleep 2; exit 5"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,8 +30,8 @@ type attachment struct {
 
 // startAttach creates the pipes and connects them to the container's streams. It returns the client's ends in the order
 // stdin, stdout, stderr.
-func (s *Server) startAttach(id string) (a *attachment, started keeper.AttachStarted, clientEnds []*os.File, err error) {
-	c, err := s.runningContainer(id)
+func (s *Server) startAttach(req keeper.AttachRequest) (a *attachment, started keeper.AttachStarted, clientEnds []*os.File, err error) {
+	c, err := s.runningContainer(req.ID)
 	if err != nil {
 		return nil, started, nil, err
 	}
@@ -44,8 +44,8 @@ func (s *Server) startAttach(id string) (a *attachment, started keeper.AttachSta
 		}
 	}()
 	st := s.containerRecordOf(c).Status
-	started = keeper.AttachStarted{Stdin: st.Stdin, Stderr: !st.TTY, TTY: st.TTY}
-	if st.Stdin {
+	started = keeper.AttachStarted{Stdin: st.Stdin && !req.NoStdin, Stderr: !st.TTY, TTY: st.TTY}
+	if started.Stdin {
 		r, w, err := os.Pipe()
 		if err != nil {
 			return a, started, clientEnds, fmt.Errorf("attach: %w", err)

@@ -188,11 +188,11 @@ func (cs *connections) execRequest(c *connection, body []byte, files []*os.File)
 }
 
 func (cs *connections) attachRequest(c *connection, body []byte) bool {
-	in, err := decodeBody[keeper.IDRequest](keeper.MethodAttach, body)
+	in, err := decodeBody[keeper.AttachRequest](keeper.MethodAttach, body)
 	if err != nil {
 		return c.conn.Send(keeper.EncodeError(err), nil) == nil
 	}
-	a, started, clientEnds, err := cs.s.startAttach(in.ID)
+	a, started, clientEnds, err := cs.s.startAttach(in)
 	if err != nil {
 		return c.conn.Send(keeper.EncodeError(err), nil) == nil
 	}

@@ -322,7 +322,7 @@ func TestTerminal(t *testing.T) {
 		c.Spec.Process.ConsoleSize = &specs.Box{Width: 100, Height: 30}
 	}
 	r := run(t, k, sb, "c", "tty; stty size; while read -r line; do echo got $line; stty size; done", tty)
-	a, err := k.Client.Attach(bounded(t), r.ID)
+	a, err := k.Client.Attach(bounded(t), r.ID, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -617,7 +617,7 @@ func TestNothingLeaks(t *testing.T) {
 		if _, err := k.Client.Run(bounded(t), in); err != nil {
 			t.Fatal(err)
 		}
-		a, err := k.Client.Attach(bounded(t), in.ID)
+		a, err := k.Client.Attach(bounded(t), in.ID, true)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -100,7 +100,7 @@ func (s *scene) verify(t testing.TB, k *keepertest.Real) {
 	s.consecutive(t)
 	// Stdin and terminal still reach their processes.
 	for _, c := range []keeper.Container{s.reader, s.terminal} {
-		a, err := k.Client.Attach(bounded(t), c.ID)
+		a, err := k.Client.Attach(bounded(t), c.ID, true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -239,7 +239,7 @@ func testUpgrade(t *testing.T, noReaper bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := k.Client.Attach(bounded(t), s.reader.ID)
+	a, err := k.Client.Attach(bounded(t), s.reader.ID, true)
 	if err != nil {
 		t.Fatal(err)
 	}
