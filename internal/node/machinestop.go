@@ -14,7 +14,7 @@ import (
 )
 
 // StopContainers stops a pod's containers before the host shuts down. Each runs its preStop hook and has the rest of
-// the grace period to exit; sidecars stop last. It returns when all have exited. The API object is unchanged, so the
+// the grace period to exit; sidecars stop last, in reverse order. It returns when all have exited. The API object is unchanged, so the
 // containers restart when the host boots. It must be called after Run has returned, or the agent restarts them.
 func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Duration) error {
 	seen, err := a.observer.Pod(ctx, pod.UID)
@@ -23,15 +23,22 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 	}
 	deadline := a.cfg.Clock.Now().Add(grace)
 	executor := execute.New(execute.Config{Runtime: a.cfg.Runtime, Node: a.nodeFacts, HTTP: hookClient(), Clock: a.cfg.Clock, Log: a.cfg.Log})
-	for _, sidecars := range []bool{false, true} {
-		var wg sync.WaitGroup
+	var wg sync.WaitGroup
+	stop := func(selects func(name string) bool) {
 		for _, c := range seen.Instances {
-			if c.Alive() && isSidecar(pod, c.Name) == sidecars {
+			if c.Alive() && selects(c.Name) {
 				wg.Go(func() { a.stopContainer(ctx, executor, pod, c, deadline) })
 			}
 		}
-		wg.Wait()
+		if a.cfg.Clock.Now().Before(deadline) { // after the deadline, the remaining sidecars stop together
+			wg.Wait()
+		}
 	}
+	stop(func(name string) bool { return !isSidecar(pod, name) })
+	for _, c := range slices.Backward(pod.Spec.InitContainers) {
+		stop(func(name string) bool { return name == c.Name && pods.IsSidecar(&c) })
+	}
+	wg.Wait()
 	return ctx.Err()
 }
 

@@ -131,6 +131,7 @@ func TestProbeTypes(t *testing.T) {
 	if len(regular.times()) != 0 || *of("gated").Started {
 		t.Error("liveness was probed before the container had started")
 	}
+	s.until("a failure has counted", func() bool { return strings.Contains(s.kubectl("describe", "pod", "probed"), "Startup probe failed") })
 	gate.resp.Store(200)
 	s.until("the container has started", func() bool { return *of("gated").Started })
 	asked := len(gate.times())

@@ -34,7 +34,7 @@ func New(ctx context.Context, client corev1client.EventsGetter) record.EventBroa
 
 func newBroadcaster(ctx context.Context, client record.EventSink) record.EventBroadcaster {
 	events := record.NewBroadcaster(record.WithContext(ctx))
-	s := &sink{EventSink: client}
+	s := &sink{EventSink: client, done: ctx.Done()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.quiet = time.AfterFunc(quietPeriod, func() {
@@ -48,6 +48,7 @@ func newBroadcaster(ctx context.Context, client record.EventSink) record.EventBr
 
 type sink struct {
 	record.EventSink
+	done <-chan struct{}
 
 	mu        sync.Mutex
 	recording watch.Interface
@@ -61,7 +62,10 @@ func (s *sink) Create(e *v1.Event) (*v1.Event, error) {
 	s.quiet.Reset(quietPeriod)
 	s.mu.Unlock()
 	if e.Type == v1.EventTypeNormal {
-		time.Sleep(min(delay-time.Since(e.LastTimestamp.Time), delay))
+		select {
+		case <-s.done:
+		case <-time.After(min(delay-time.Since(e.LastTimestamp.Time), delay)):
+		}
 	}
 	return s.EventSink.Create(e)
 }

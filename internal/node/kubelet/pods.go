@@ -125,6 +125,7 @@ func (k *Kubelet) makeShutdown() (err error) {
 		Evict: func(pod *v1.Pod, grace time.Duration) {
 			k.Agent.Evict(pod.UID, shutdown.Reason, shutdown.Message, grace)
 		},
+		Releasing:  func(uid types.UID) bool { return k.Agent.Releasing(uid) },
 		SetProblem: func(err error) { k.Registrar.SetProblem("shutdown", err) },
 		AwaitStatus: func(ctx context.Context, uid types.UID) {
 			ctx, cancel := context.WithTimeout(ctx, statusFlushTimeout)

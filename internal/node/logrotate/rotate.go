@@ -115,9 +115,13 @@ func (r *Rotator) RotateAll(ctx context.Context) error {
 }
 
 func (r *Rotator) rotate(ctx context.Context, id, path string) error {
-	info, err := os.Stat(path)
-	if path == "" || errors.Is(err, fs.ErrNotExist) {
+	if path == "" {
 		return nil
+	}
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) { // the file was deleted, or a rotation was interrupted
+		_, err = r.cfg.Runtime.ReopenContainerLog(ctx, &runtimeapi.ReopenContainerLogRequest{ContainerId: id})
+		return err
 	}
 	if err != nil || info.Size() < r.cfg.MaxSize {
 		return err

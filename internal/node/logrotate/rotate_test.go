@@ -76,6 +76,9 @@ func TestRotation(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
+	if err := errors.Join(os.Remove(w.path), r.RotateAll(t.Context())); err != nil || read(t, w.path) != "" {
+		t.Errorf("a deleted log: %v", err)
+	}
 	w.reopenErr = errors.New("no runtime")
 	if err := os.WriteFile(w.path, []byte("must not be lost"), 0o600); err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 // unavailable or preempted pods are still stopping.
 func (l *Loop) admit(w *worker) *podlife.Admission {
 	pod := w.pod
-	if l.anyAdmitted(w.victims) {
+	if l.anyAdmitted(w.victims) || w.wasRejected && !l.resumedPodsReserved() {
 		return nil
 	}
 	node := l.cfg.Node()
@@ -75,6 +75,14 @@ func (l *Loop) preempt(node *v1.Node, pod *v1.Pod) (victims []*v1.Pod) {
 		l.Evict(victim.UID, podlife.Desired{Reason: reason, Message: message, Grace: gracePeriod(victim)})
 	}
 	return victims
+}
+
+// resumedPodsReserved reports whether the pods from before the agent's restart have reserved their resources and host
+// ports again. Until then, a static pod that was rejected because of them would seem to fit.
+func (l *Loop) resumedPodsReserved() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.memories) == 0 || l.startedAtFirst > 0
 }
 
 func (l *Loop) anyAdmitted(pods []*v1.Pod) bool {

@@ -244,12 +244,13 @@ func (l *Loop) ensureWorker(pod *v1.Pod, static bool) *worker {
 	}
 	memory := l.memories[pod.UID]
 	delete(l.memories, pod.UID)
+	wasRejected := memory.Stop != nil && memory.Stop.Kind == podlife.StopRejected
 	if static {
 		memory = memory.ResumeStatic()
 	}
 	w := newWorker(l, pod, static, memory)
 	l.started++
-	w.number = l.started
+	w.number, w.wasRejected = l.started, wasRejected
 	l.workers[pod.UID] = w
 	if memory.Admitted && memory.Terminal == nil {
 		contain.Do(component, w.name.String(), func() { l.admitted[pod.UID] = podlife.Reserve(w.allocatedPod()) })

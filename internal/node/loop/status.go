@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/node/podstatus"
 )
 
 // Backoff between attempts to send a status.
@@ -229,7 +230,7 @@ func isPermanent(err error) bool { return apierrors.IsNotFound(err) || apierrors
 
 // write patches the pod's status. It returns nil, nil if the object already has that status.
 func (s *StatusManager) write(object *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
-	body, err := statusPatch(object, status)
+	body, err := statusPatch(object, podstatus.Rebase(status, &object.Status))
 	if err != nil || body == nil {
 		return nil, err
 	}

@@ -21,6 +21,8 @@ import (
 // worker holds the state of one pod's goroutine. Other goroutines may access only w.queue, the atomic fields, and
 // fields with a documented lock.
 type worker struct {
+	wasRejected bool // before the agent restarted
+
 	loop   *Loop
 	uid    types.UID
 	name   types.NamespacedName

@@ -2,6 +2,7 @@ package podstatus
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -25,9 +26,9 @@ func conditions(in Input, s *v1.PodStatus) []v1.PodCondition {
 	}
 	out = append(out, resizeConditions(in, s)...)
 	out = disruptionTarget(in, out)
-	containers := containersReady(in, s)
+	sandbox, init, containers := readyToStartContainers(in), initialized(in, s), containersReady(in, s)
 	for _, c := range []v1.PodCondition{
-		readyToStartContainers(in), initialized(in, s), ready(in, containers, out), containers,
+		sandbox, init, ready(in, containers, append(slices.Clip(out), sandbox, init)), containers,
 		{Type: v1.PodScheduled, Status: v1.ConditionTrue},
 	} {
 		c.ObservedGeneration = in.Pod.Generation
@@ -45,10 +46,13 @@ func withTransitionTime(in Input, c v1.PodCondition) v1.PodCondition {
 	c.LastTransitionTime = apiTime(in.Now)
 	for _, list := range [][]v1.PodCondition{in.Previous.Conditions, in.Pod.Status.Conditions} {
 		for _, old := range list {
-			if old.Type == c.Type && old.Status == c.Status {
-				c.LastTransitionTime = old.LastTransitionTime
-				return c
+			if old.Type != c.Type {
+				continue
 			}
+			if old.Status == c.Status {
+				c.LastTransitionTime = old.LastTransitionTime
+			}
+			return c
 		}
 	}
 	return c
@@ -60,10 +64,11 @@ func disruptionTarget(in Input, list []v1.PodCondition) []v1.PodCondition {
 	if stop == nil || stop.Kind != podlife.StopEvicted || stop.OverLimit {
 		return list
 	}
-	for _, c := range list {
-		if c.Type == v1.DisruptionTarget {
+	if i := conditionIndex(list, v1.DisruptionTarget); i >= 0 {
+		if list[i].Status == v1.ConditionTrue {
 			return list
 		}
+		list = slices.Delete(list, i, i+1)
 	}
 	return append(list, withTransitionTime(in, v1.PodCondition{
 		Type: v1.DisruptionTarget, Status: v1.ConditionTrue, ObservedGeneration: in.Pod.Generation,
@@ -163,6 +168,8 @@ func containersReady(in Input, s *v1.PodStatus) v1.PodCondition {
 		c.Reason = "PodCompleted"
 	case s.Phase == v1.PodFailed && !stoppedWhilePending(in, s):
 		c.Reason = "PodFailed"
+	case len(unready) == 0 && in.Memory.Stop != nil && in.Memory.Stop.Kind == podlife.StopDeadline:
+		c.Reason = "PodFailed" // the pod has no deletion timestamp, so only this removes it from its Services
 	case len(unready) > 0:
 		c.Reason, c.Message = "ContainersNotReady", joinNames("", nil, "containers with unready status", unready)
 	default:

@@ -148,6 +148,8 @@ func lastTermination(s v1.ContainerStatus, mem podlife.ContainerMemory, previous
 		case p.Name != s.Name:
 		case p.ContainerID != s.ContainerID && p.State.Terminated != nil:
 			return v1.ContainerState{Terminated: p.State.Terminated}
+		case p.LastTerminationState.Terminated != nil && p.LastTerminationState.Terminated.ContainerID == s.ContainerID:
+			// The container was waiting for a restart that did not happen, so that exit is its current state.
 		default:
 			return p.LastTerminationState
 		}

@@ -15,7 +15,8 @@
 //	                     ▼
 //	                  paused: the container will be replaced, or startup is complete
 //
-// The first attempt runs initialDelaySeconds after the container starts. With Options.Eager, a failed network probe
+// The first attempt runs initialDelaySeconds after the container starts. For liveness and startup probes, the first one
+// that counts runs at the next multiple of periodSeconds. With Options.Eager, a failed network probe
 // is retried within milliseconds, so a server that needs 50 ms to listen does not wait a full periodSeconds to
 // become ready. These extra ("eager") attempts count only if they succeed, so they do not affect failureThreshold.
 package probe

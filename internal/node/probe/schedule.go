@@ -163,13 +163,15 @@ func (s *schedule) add(k key, pod *v1.Pod, c *Container, spec *v1.Container, pro
 	earliest := later(c.StartedAt.Add(seconds(probe.InitialDelaySeconds)), now)
 	first := earliest
 	if k.kind != Readiness {
-		// The kubelet first runs these probes about one period after the start. An earlier failure could kill a container
-		// that starts in time there.
-		first = later(earliest, c.StartedAt.Add(period(probe)))
+		// The kubelet first runs these probes at the next multiple of the period after the initial delay. An earlier
+		// failure could kill a container that starts in time there.
+		first = later(earliest, c.StartedAt.Add(seconds(probe.InitialDelaySeconds).Truncate(period(probe))+period(probe)))
 	}
 	e := &probeState{key: k, name: c.Name, pod: pod, container: spec, probe: probe, podIP: c.PodIP, due: first, nextRegular: first, heapIndex: -1}
 	if s.opts.Eager && k.kind != Liveness && probe.Exec == nil {
 		e.due, e.eagerDelay = earliest, firstEagerDelay
+	} else if s.opts.Eager && k.kind == Readiness {
+		e.eagerDelay = time.Second // the kubelet retries at about this pace too, whenever it syncs a starting pod
 	}
 	s.entries[k] = e
 	heap.Push(&s.queue, e)

@@ -77,7 +77,7 @@ func TestScripts(t *testing.T) {
 		},
 		"failed liveness is held": {
 			c: v1.Container{LivenessProbe: tcp(v1.Probe{PeriodSeconds: 2, InitialDelaySeconds: 3, FailureThreshold: 2})}, until: time.Minute, outcome: "bad",
-			want: []string{`3s Liveness Failure -> "" 1/2`, `5s Liveness Failure -> "Failure" 2/2`},
+			want: []string{`4s Liveness Failure -> "" 1/2`, `6s Liveness Failure -> "Failure" 2/2`},
 		},
 		"a prober's error breaks no run": {
 			c: v1.Container{LivenessProbe: tcp(v1.Probe{PeriodSeconds: 1, FailureThreshold: 2})}, until: time.Minute, outcome: "bad err bad",

@@ -36,6 +36,8 @@ type Config struct {
 	Steps []Step
 	// Pods returns the node's pods with their newest status.
 	Pods func() []*v1.Pod
+	// Releasing reports whether a terminal pod still has volumes, which a CSI driver may have to unmount. It may be nil.
+	Releasing func(types.UID) bool
 	// Evict terminates a pod and marks it as failed.
 	Evict func(pod *v1.Pod, grace time.Duration)
 	// SetProblem reports why the node is not Ready; nil clears the problem.
@@ -133,6 +135,7 @@ func (m *Manager) awaitEnd(ctx context.Context, group Group) error {
 
 func (m *Manager) running(group []*v1.Pod) bool {
 	return slices.ContainsFunc(m.cfg.Pods(), func(now *v1.Pod) bool {
-		return !ended(now) && slices.ContainsFunc(group, func(p *v1.Pod) bool { return p.UID == now.UID })
+		busy := !ended(now) || m.cfg.Releasing != nil && m.cfg.Releasing(now.UID)
+		return busy && slices.ContainsFunc(group, func(p *v1.Pod) bool { return p.UID == now.UID })
 	})
 }

@@ -1,0 +1,32 @@
+package podstatus
+
+import (
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// Rebase returns status with the parts that controllers own taken from stored, the pod's latest status in the API. A patch
+// from stored to the result therefore reverts nothing that they have written since status was generated.
+func Rebase(status v1.PodStatus, stored *v1.PodStatus) v1.PodStatus {
+	var merged []v1.PodCondition
+	for _, c := range stored.Conditions {
+		if !nodeConditions[c.Type] && conditionIndex(status.Conditions, c.Type) < 0 {
+			merged = append(merged, c)
+		}
+	}
+	for _, c := range status.Conditions {
+		if nodeConditions[c.Type] || c.Type == v1.DisruptionTarget && c.Reason == v1.PodReasonTerminationByKubelet {
+			merged = append(merged, c)
+		} else if i := conditionIndex(stored.Conditions, c.Type); i >= 0 {
+			merged = append(merged, stored.Conditions[i])
+		}
+	}
+	status.Conditions = merged
+	status.ResourceClaimStatuses, status.ExtendedResourceClaimStatus = stored.ResourceClaimStatuses, stored.ExtendedResourceClaimStatus
+	return status
+}
+
+func conditionIndex(list []v1.PodCondition, kind v1.PodConditionType) int {
+	return slices.IndexFunc(list, func(c v1.PodCondition) bool { return c.Type == kind })
+}
