@@ -8,8 +8,20 @@ export class Refused extends Error {
   }
 }
 
+// The browser aborts requests when a network interface of the host changes, as at every pod start. Reads are safe to retry.
+async function fetchWithRetries(path, options) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await fetch(path, options);
+    } catch (error) {
+      if (!(error instanceof TypeError) || options?.method || attempt === 4) throw error;
+      await new Promise((resolve) => setTimeout(resolve, 200));
+    }
+  }
+}
+
 export async function request(path, options) {
-  const response = await fetch(path, options);
+  const response = await fetchWithRetries(path, options);
   if (response.ok) return response;
   const body = await response.text();
   let status = { message: body.trim() };
