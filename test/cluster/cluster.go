@@ -24,6 +24,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -83,18 +84,25 @@ func Binary() (string, error) {
 	return filepath.Abs(binary)
 }
 
-// FreePorts returns different TCP ports on which nothing listens at the loopback address.
-func FreePorts(n int) ([]int, error) {
-	if n == 0 {
-		return nil, nil
+// FreePorts returns TCP ports on which nothing listens at the loopback address. They lie above the ephemeral range and are
+// reserved among tests until this process exits, so nothing takes them while a cluster restarts.
+func FreePorts(n int) (ports []int, err error) {
+	for port := 61000; len(ports) < n; port++ {
+		if port > 65535 {
+			return nil, syscall.EADDRINUSE
+		}
+		reservation, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
+		if err != nil {
+			return nil, err
+		}
+		if syscall.Bind(reservation, &syscall.SockaddrUnix{Name: fmt.Sprint("@proa-test-port-", port)}) != nil {
+			_ = syscall.Close(reservation)
+		} else if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			l.Close()
+			ports = append(ports, port)
+		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	defer l.Close()
-	others, err := FreePorts(n - 1)
-	return append(others, l.Addr().(*net.TCPAddr).Port), err
+	return ports, nil
 }
 
 // ID returns the cluster ID, which is part of the names of all its kernel objects.

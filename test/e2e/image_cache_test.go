@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
@@ -22,6 +23,7 @@ func TestClustersShareAnImageCache(t *testing.T) {
 		s := onCluster(t, c)
 		s.apply(busybox("app", shell, more))
 		s.ready("app")
+		s.until("the quickstart image is imported", func() bool { return strings.Contains(s.proa(c, "image ls"), "quickstart") })
 		sessions = append(sessions, s)
 	}
 	purged, s := sessions[0], sessions[1]

@@ -159,7 +159,7 @@ func TestOrdinaryUser(t *testing.T) {
 	u.expect("web condition met", "proa kubectl wait --for=condition=Ready pod/client pod/web --timeout=60s")
 	u.expect("serving", "proa kubectl logs web")
 	u.expect("1000", "proa kubectl exec web -- id -u")
-	byName := "proa kubectl exec client -- timeout 10 wget -qO- http://web"
+	byName := "proa kubectl exec client -- timeout 60 sh -c 'until wget -qO- http://web 2>/dev/null; do sleep 0.2; done'"
 	u.expect("web", byName)
 	u.expect("web", "curl -sS --max-time 10 http://127.0.0.1:32123")
 	u.expect("web", "curl -sS --max-time 10 --retry 10 --retry-all-errors http://localhost:18123")

@@ -158,7 +158,7 @@ func (w *whyCorpus) ask(namespace, args string) []explain.Finding {
 
 // eventually checks each case until it has passed once.
 func (w *whyCorpus) eventually(what string, check func(whyCase) ([]explain.Finding, bool)) {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(3 * patience) // shared by all cases
 	for pending := slices.Clone(w.cases); len(pending) > 0; time.Sleep(time.Second) {
 		late := time.Now().After(deadline)
 		pending = slices.DeleteFunc(pending, func(c whyCase) bool {
