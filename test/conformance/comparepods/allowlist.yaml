@@ -149,7 +149,7 @@
   pod: ^pull-missing$
   key: *message
   upstream: 'failed to pull and unpack image "\S+": failed to resolve reference "\S+": '
-  proa: 'pull \S+: no such image: asked http://REGISTRY: '
+  proa: 'pull \S+: no such image: asked http://REGISTRY: | \(REGISTRY has no such image or tag\)'
 - reason: The message about a rejected sysctl is not runc's.
   pod: ^sysctl-invalid$
   key: event Warning FailedCreatePodSandBox$
@@ -165,3 +165,77 @@
   key: event Warning FailedMount$
   upstream: 'failed, \S+/missing is not a directory, unable to determine its type: path "\S+" does not exist|it''s a Directory'
   proa: 'failed: \S+/missing is not a directory|it''s a directory'
+
+# Output that upstream loses
+- reason: The first client that attaches also gets the initial output.
+  pod: ^attach-after-output$
+  key: '^step 3 stdout$'
+  upstream: '^'
+  proa: 'banner\\n'
+- reason: An exec with a terminal sends its output after the end of its input too.
+  pod: ^exec-tty-input-ends$
+  key: '^step 1 stdout$'
+  upstream: '^'
+  proa: 'late\\r\\n'
+- reason: Logs include rotated files.
+  pod: ^logs-after-rotation$
+  key: 'log$'
+  upstream: '^"after\\n"$'
+  proa: '^"before("|.*, 10470014 bytes, hash 5065bacf2280)$'
+- reason: tailLines includes a line of the other stream that interrupts a long line.
+  pod: ^logs-interleaved-partial$
+  key: '^step 1 log$'
+  upstream: '^.*, 5004 bytes, hash f3ef4e1679c9$'
+  proa: '^.*, 5010 bytes, hash 8dc90d0dcd3d$'
+- reason: An evicted pod keeps its logs until it is deleted or the disk is under pressure.
+  pod: ^evicted-loses-containers$
+  key: '^main: log$'
+  upstream: '^"unable to retrieve container logs .*'
+  proa: '^"hello\\n"$'
+
+# Rare settings
+- reason: A sidecar's host port, which the scheduler reserves, is forwarded.
+  pod: ^sidecar-host-port$
+  key: '^step 1$'
+  upstream: '^error: .* connection refused$'
+  proa: *absent
+- reason: So the sidecar gets the request.
+  pod: ^sidecar-host-port$
+  key: '^sidecar: request /dial'
+  upstream: *absent
+  proa: '.+'
+- reason: The downward API always falls back to the pod's limit.
+  pod: ^downward-default-limits$
+  key: '(/cpu|INIT_CPU)$'
+  upstream: '^"(\d+000|0)"$'
+  proa: '^"500"$'
+- reason: A local directory has no mount options of its own. Upstream keeps only those for access times.
+  pod: ^claim-gid-and-options$
+  key: '^main: mount /v$'
+  upstream: 'noatime'
+  proa: 'relatime'
+- reason: The container's own cgroups are not mounted if a volume at /sys would hide them.
+  pod: ^host-sys$
+  key: '^main: mount /sys/fs/cgroup'
+  upstream: '^\w+ r[ow],nosuid,nodev,noexec,[^;]*;'
+  proa: '^'
+- reason: A critical pod that cannot fit has the same reason as other pods.
+  pod: ^critical-pod-cannot-fit$
+  key: 'status\.reason$'
+  upstream: '^UnexpectedAdmissionError$'
+  proa: '^OutOfcpu$'
+- reason: A pod keeps the reason and message with which a controller has failed it.
+  pod: ^failed-by-controller$
+  key: ': status\.(reason|message)$'
+  upstream: *absent
+  proa: '^[Mm]ine$'
+- reason: If the last init container succeeds while the pod stops, the main containers are reported as terminated.
+  pod: ^deadline-in-init$
+  key: '\[main\]\.state\.terminated\.'
+  upstream: *absent
+  proa: '^(137|ContainerStatusUnknown|The container could not be located .*)$'
+- reason: They are not reported as waiting.
+  pod: ^deadline-in-init$
+  key: '\[main\]\.state\.waiting\.reason$|^main: log$'
+  upstream: '(waiting to start: )?PodInitializing$'
+  proa: '^\(absent\)$|terminated$'

@@ -64,7 +64,8 @@ systemCgroups: /system
 }
 
 // mountDisk gives the node a small file system. Its log stays outside, to outlive the namespaces. On cgroup v1, recent
-// kernels count the I/O of a device only once it has a limit, so it gets one that is never reached.
+// kernels count the I/O of a device only once it has a limit, so it gets one that is never reached. The script also
+// configures the runtime handler that the specs expect.
 const mountDisk = `set -e
 mke2fs -q -t ext4 -O ^has_journal disk.img ` + diskSize + `
 mount -o loop disk.img disk
@@ -73,6 +74,7 @@ limit=/sys/fs/cgroup/blkio/blkio.throttle.read_bps_device
 [ ! -e $limit ] || echo "$(mountpoint -d disk) 1000000000000" >$limit
 mkdir -p log disk/node/log
 mount --bind log disk/node/log
+echo "handlers: {test-handler: {path: $(command -v crun)}}" >disk/node/runtimes.yaml
 `
 
 // start starts the API server and the node from scratch.
