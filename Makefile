@@ -144,7 +144,7 @@ conformance: build ## run upstream's conformance suite; FOCUS=… SKIP=… PARAL
 # FOCUS, SKIP, RERUN and LIST are as above. test/conformance/node-exclusions.txt lists the specs that do not run.
 .PHONY: node-conformance
 node-conformance: build ## run upstream's node suite (e2e_node) against a proa agent; FOCUS=… SKIP=… PARALLEL=n HOSTS=n RERUN=1 LIST=1
-	@hack/setup.sh test bzip2
+	@hack/setup.sh test bzip2 runc
 	go -C test/conformance build -o $(CURDIR)/bin/conformance .
 	@bin/conformance -node -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' -parallel $(or $(PARALLEL),8) -hosts $(or $(HOSTS),6) -limit $(or $(LIMIT),45m) \
 		$(if $(RERUN),-rerun) $(if $(LIST),-list)

@@ -239,3 +239,13 @@
   key: '\[main\]\.state\.waiting\.reason$|^main: log$'
   upstream: '(waiting to start: )?PodInitializing$'
   proa: '^\(absent\)$|terminated$'
+- reason: A static pod's UID is hashed before defaults are applied, so that an upgrade does not restart it. Spelling out a default does.
+  pod: ^static-explicit-default$
+  key: '^main#2: marks$'
+  upstream: *absent
+  proa: '^start idle SIGTERM exit $'
+- reason: After an image update, the kubelet briefly reports the new container as ready before its startup probe has passed, and the step ends there.
+  pod: ^random-
+  key: '^step 2: status\.containerStatuses\[main0\]\.started$'
+  upstream: ^false$
+  proa: ^true$

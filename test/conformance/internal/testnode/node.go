@@ -74,7 +74,7 @@ limit=/sys/fs/cgroup/blkio/blkio.throttle.read_bps_device
 [ ! -e $limit ] || echo "$(mountpoint -d disk) 1000000000000" >$limit
 mkdir -p log disk/node/log
 mount --bind log disk/node/log
-echo "handlers: {test-handler: {path: $(command -v crun)}}" >disk/node/runtimes.yaml
+echo "handlers: {test-handler: {path: $(command -v runc)}}" >disk/node/runtimes.yaml
 `
 
 // start starts the API server and the node from scratch.
