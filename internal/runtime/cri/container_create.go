@@ -177,6 +177,7 @@ func (m *containerCreation) input(ctx context.Context, img Image, rootfs string)
 	in := spec.Input{
 		Config: m.config, Pod: sb.config(), Host: s.host, Image: img.Config.Config,
 		Rootfs: rootfs, CgroupPath: filepath.Join(s.cgroupParent(sb.config()), m.id), SELinux: m.labels,
+		RecursiveReadOnly: s.supportsRecursiveReadOnly(sb.record.Handler),
 		Sandbox: spec.Sandbox{
 			NetNS: st.NetNS, IPCNS: st.IPCNS, UTSNS: st.UTSNS, PIDNS: st.PIDNS, UserNS: st.UserNS, Shm: st.Shm,
 			UIDMappings: spec.IDMappings(u.GetUids()), GIDMappings: spec.IDMappings(u.GetGids()),

@@ -70,3 +70,10 @@ func mountOptionsOf(ctx context.Context, command []string) []string {
 	}
 	return features.MountOptions
 }
+
+func (s *Service) supportsRecursiveReadOnly(handler string) bool {
+	if supported, configured := s.recursiveReadOnly[handler]; configured {
+		return supported
+	}
+	return handlerFeatures().RecursiveReadOnlyMounts
+}

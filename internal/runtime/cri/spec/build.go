@@ -29,6 +29,8 @@ type Input struct {
 	Sandbox Sandbox
 	Host    Host
 	Image   ocispec.ImageConfig
+	// RecursiveReadOnly is true if the pod's runtime handler supports the mount option "rro".
+	RecursiveReadOnly bool
 
 	Rootfs     string // mounted root file system
 	CgroupPath string // relative to each cgroup controller's root

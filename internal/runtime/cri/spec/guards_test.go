@@ -68,9 +68,24 @@ func TestNULInAMountPathIsRejected(t *testing.T) {
 }
 
 func TestAVolumeAtSysKeepsItsCgroups(t *testing.T) {
-	in := plain()
-	in.Config.Mounts = []*runtimeapi.Mount{{HostPath: "/sys", ContainerPath: "/sys"}}
-	if m, covered := mountsOf(t, in)["/sys/fs/cgroup"]; covered {
-		t.Errorf("covered by %v", m)
+	for _, c := range []struct {
+		readOnly, privileged, supported bool
+		option                          string
+		covered                         bool
+	}{
+		{supported: true, option: "rw"},
+		{readOnly: true, supported: true, option: "rro"},
+		{readOnly: true, option: "ro", covered: true},
+		{readOnly: true, privileged: true, supported: true, option: "ro"},
+	} {
+		for _, path := range []string{"/sys", "/sys/fs"} {
+			in := plain()
+			in.RecursiveReadOnly, in.Config.Linux.SecurityContext.Privileged = c.supported, c.privileged
+			in.Config.Mounts = []*runtimeapi.Mount{{HostPath: path, ContainerPath: path, Readonly: c.readOnly}}
+			mounts := mountsOf(t, in)
+			if _, covered := mounts["/sys/fs/cgroup"]; covered != c.covered || !slices.Contains(mounts[path].Options, c.option) {
+				t.Errorf("%s, %+v: got options %v, covered %t", path, c, mounts[path].Options, covered)
+			}
+		}
 	}
 }

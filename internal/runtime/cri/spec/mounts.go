@@ -35,7 +35,7 @@ func setMounts(in *Input, s *specs.Spec) error {
 			pod = slices.DeleteFunc(pod, belowDev)
 		}
 	}
-	if taken["/sys"] || taken["/sys/fs"] { // do not cover the volume's cgroups, which monitoring agents read
+	if exposeVolumeCgroups(in, own) {
 		kernel = slices.DeleteFunc(kernel, func(m specs.Mount) bool { return m.Type == "cgroup" })
 	}
 	s.Mounts = slices.Concat(kernel, pod, free(volumeMounts(in)), own)
@@ -43,6 +43,25 @@ func setMounts(in *Input, s *specs.Spec) error {
 		return depth(s.Mounts[i].Destination) < depth(s.Mounts[j].Destination)
 	})
 	return nil
+}
+
+// exposeVolumeCgroups reports whether a volume at /sys or /sys/fs provides /sys/fs/cgroup, as monitoring agents expect.
+// It makes a read-only volume there recursively read-only, because the host's cgroups are submounts and would stay
+// writable. If the runtime cannot do that, it returns false, and the container's own cgroup mount hides the host's.
+func exposeVolumeCgroups(in *Input, volumes []specs.Mount) (exposed bool) {
+	for _, m := range volumes {
+		if m.Destination != "/sys" && m.Destination != "/sys/fs" {
+			continue
+		}
+		if i := slices.Index(m.Options, "ro"); i >= 0 && !in.privileged() {
+			if !in.RecursiveReadOnly {
+				return false
+			}
+			m.Options[i] = "rro"
+		}
+		exposed = true
+	}
+	return exposed
 }
 
 func belowDev(m specs.Mount) bool { return strings.HasPrefix(m.Destination, "/dev/") }
