@@ -28,6 +28,9 @@ type Copier struct {
 	now    func() time.Time
 	log    *slog.Logger
 
+	stopping chan struct{} // closed by Finish
+	stopOnce sync.Once
+
 	done      chan struct{}
 	failed    bool // the last write failed, and was logged
 	suspended bool // set by Suspend before it interrupts the read loop
@@ -45,7 +48,7 @@ func StartCopier(source *os.File, stream string, file *File, tee *Tee, log *slog
 	}
 	c := &Copier{
 		source: source, raw: raw, file: file, tee: tee, split: Splitter{Stream: stream},
-		now: time.Now, log: log, done: make(chan struct{}),
+		now: time.Now, log: log, done: make(chan struct{}), stopping: make(chan struct{}),
 	}
 	go c.run()
 	return c, nil
@@ -57,6 +60,7 @@ func (c *Copier) Done() <-chan struct{} { return c.done }
 // Finish copies the remaining buffered output and stops, even if a process still has the pipe open for writing.
 func (c *Copier) Finish() {
 	_ = c.source.SetReadDeadline(time.Unix(1, 0))
+	c.stopOnce.Do(func() { close(c.stopping) })
 	<-c.done
 }
 
@@ -122,7 +126,7 @@ func (c *Copier) read(fd int) (int, error) {
 	if cap(*batch) <= 16*chunkSize {
 		batches.Put(batch)
 	}
-	c.tee.Write(chunk)
+	c.tee.write(chunk, c.stopping)
 	return n, nil
 }
 

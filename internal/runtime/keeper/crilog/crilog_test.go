@@ -233,6 +233,21 @@ func TestClientThatPausesLosesNothing(t *testing.T) {
 	}
 }
 
+func TestFinishDoesNotWaitForAStalledClient(t *testing.T) {
+	p, tee, _, w := startCopier(t, filepath.Join(t.TempDir(), "0.log"))
+	r, clientEnd := pipe(t)
+	tee.Add(clientEnd)
+	tee.Write(make([]byte, clientBuffer))
+	if _, err := w.WriteString("end"); err != nil {
+		t.Fatal(err)
+	}
+	p.Finish() // if it waited, the client would time out and miss the end
+	tee.Close()
+	if got, err := io.ReadAll(r); err != nil || len(got) != clientBuffer+len("end") {
+		t.Errorf("got %d bytes, %v", len(got), err)
+	}
+}
+
 func BenchmarkSplitter(b *testing.B) {
 	chunk := bytes.Repeat([]byte(strings.Repeat("0123456789", 10)+"\n"), chunkSize/101)
 	s := Splitter{Stream: Stdout}

@@ -78,7 +78,10 @@ func (t *Tee) Add(pipe *os.File) (remove func()) {
 }
 
 // Write sends a copy of the chunk to every client.
-func (t *Tee) Write(chunk []byte) {
+func (t *Tee) Write(chunk []byte) { t.write(chunk, nil) }
+
+// write is like Write, but does not wait for slow clients after stopping is closed.
+func (t *Tee) write(chunk []byte, stopping <-chan struct{}) {
 	t.mu.Lock()
 	t.saveBeginningLocked(chunk)
 	clients := make([]*client, 0, len(t.clients))
@@ -90,8 +93,9 @@ func (t *Tee) Write(chunk []byte) {
 		return
 	}
 	copied := append([]byte(nil), chunk...)
+	deadline := time.Now().Add(clientTimeout)
 	for _, c := range clients {
-		c.send(copied)
+		c.send(copied, deadline, stopping)
 	}
 }
 
@@ -134,37 +138,39 @@ func (t *Tee) CloseWithin(timeout time.Duration) {
 	}
 }
 
-// send queues a chunk. It waits for a client whose buffer is full, but not longer than clientTimeout.
-func (c *client) send(chunk []byte) {
-	var timeout <-chan time.Time
-	for {
-		c.mu.Lock()
-		// An empty queue accepts any chunk, even one larger than the buffer.
-		fits := c.free >= len(chunk) || c.free == clientBuffer
-		if c.ended {
-			c.mu.Unlock()
-			return
-		}
-		if fits {
-			c.queue = append(c.queue, chunk)
-			c.free -= len(chunk)
-			c.mu.Unlock()
-			notify(c.changed)
-			return
-		}
-		c.mu.Unlock()
-		if timeout == nil {
-			timer := time.NewTimer(clientTimeout)
-			defer timer.Stop()
-			timeout = timer.C
-		}
+// send queues a chunk. If the client's buffer is full, it waits until the deadline and then disconnects the client.
+// After stopping is closed, it doubles the buffer instead of waiting, to make room for the rest of the container's pipe.
+func (c *client) send(chunk []byte, deadline time.Time, stopping <-chan struct{}) {
+	for !c.offer(chunk, 0) {
 		select {
 		case <-c.freed:
-		case <-timeout:
-			c.end()
-			return
+			continue
+		case <-stopping:
+			if c.offer(chunk, clientBuffer) {
+				return
+			}
+		case <-time.After(time.Until(deadline)):
 		}
+		c.end()
 	}
+}
+
+// offer queues a chunk, or returns false if that would overfill the buffer by more than excess bytes.
+// A client that has ended discards the chunk.
+func (c *client) offer(chunk []byte, excess int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended {
+		return true
+	}
+	// An empty queue accepts any chunk, even one larger than the buffer.
+	if c.free+excess < len(chunk) && c.free != clientBuffer {
+		return false
+	}
+	c.queue = append(c.queue, chunk)
+	c.free -= len(chunk)
+	notify(c.changed)
+	return true
 }
 
 // run writes queued chunks to the pipe until the client has ended.
