@@ -254,7 +254,7 @@ func (v *fakeVolumes) Setup(ctx context.Context, pod *v1.Pod) error {
 	return nil
 }
 
-func (v *fakeVolumes) Mounts(context.Context, *v1.Pod, *v1.Container, map[string]string) ([]*runtimeapi.Mount, error) {
+func (v *fakeVolumes) Mounts(context.Context, *v1.Pod, *v1.Container, map[string]string, string) ([]*runtimeapi.Mount, error) {
 	return nil, nil
 }
 func (v *fakeVolumes) Groups(*v1.Pod) []int64               { return nil }

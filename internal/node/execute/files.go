@@ -19,7 +19,11 @@ const etcHosts = "/etc/hosts"
 // mounts returns the volume mounts of the container and those of the two files that the agent
 // writes: /etc/hosts and the termination message.
 func (e *Executor) mounts(ctx context.Context, r Request, c *v1.Container, env *container.Env, node container.Node) ([]*runtimeapi.Mount, error) {
-	mounts, err := e.Volumes.Mounts(ctx, r.Pod, c, env.Map())
+	handler, err := e.currentHandler(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	mounts, err := e.Volumes.Mounts(ctx, r.Pod, c, env.Map(), handler)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 	if err != nil {
 		return failed("InvalidImageName", fmt.Errorf("Failed to apply default image tag %q: %v", r.Action.Image, err))
 	}
-	handler, err := e.handler(ctx, r.Pod)
+	handler, err := e.currentHandler(ctx, r)
 	if err != nil {
 		return failed("ErrImagePull", err)
 	}

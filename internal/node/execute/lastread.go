@@ -32,36 +32,41 @@ type getter[T any] func(ctx context.Context, namespace, name string) (T, error)
 // version. It is not safe for concurrent use.
 func (l *lastRead[T]) reader(ctx context.Context, pod *v1.Pod, get getter[T]) func(namespace, name string) (T, error) {
 	read := map[types.NamespacedName]response[T]{}
+	unavailable := false // set after the first failed request, so that an outage costs one timeout for all objects
 	return func(namespace, name string) (T, error) {
 		key := types.NamespacedName{Namespace: namespace, Name: name}
 		r, done := read[key]
 		if !done {
-			r.object, r.err = l.get(ctx, pod.UID, key, get)
+			r, unavailable = l.get(ctx, pod.UID, key, get, unavailable)
 			read[key] = r
 		}
 		return r.object, r.err
 	}
 }
 
-// get reads an object. If the API server is unavailable and the pod has read the object before, it returns the last response.
-func (l *lastRead[T]) get(ctx context.Context, pod types.UID, key types.NamespacedName, get getter[T]) (T, error) {
+// get reads an object. If the pod has read it before, and preferCache is set or the API server is unavailable, get
+// returns the cached response.
+func (l *lastRead[T]) get(ctx context.Context, pod types.UID, key types.NamespacedName, get getter[T], preferCache bool) (r response[T], cached bool) {
 	l.mu.Lock()
 	last := l.objects[key]
 	known := last.pods[pod]
 	l.mu.Unlock()
+	if known && preferCache {
+		return last, true
+	}
 	if known {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, rereadTimeout)
 		defer cancel()
 	}
-	object, err := get(ctx, key.Namespace, key.Name)
+	r.object, r.err = get(ctx, key.Namespace, key.Name)
 	switch {
-	case err == nil || apierrors.IsNotFound(err):
-		l.store(pod, key, object, err)
-	case known && !apierrors.IsForbidden(err):
-		return last.object, last.err
+	case r.err == nil || apierrors.IsNotFound(r.err):
+		l.store(pod, key, r.object, r.err)
+	case known && !apierrors.IsForbidden(r.err):
+		return last, true
 	}
-	return object, err
+	return r, false
 }
 
 func (l *lastRead[T]) store(pod types.UID, key types.NamespacedName, object T, err error) {

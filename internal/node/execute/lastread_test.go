@@ -10,6 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 func TestLastRead(t *testing.T) {
@@ -42,5 +44,30 @@ func TestLastRead(t *testing.T) {
 	}
 	if l.forget("a"); len(l.objects) != 0 {
 		t.Errorf("kept after the last pod: %v", l.objects)
+	}
+}
+
+func TestLastReadMakesOneRequestDuringAnOutage(t *testing.T) {
+	var l lastRead[string]
+	calls := 0
+	read := l.reader(t.Context(), &v1.Pod{}, func(context.Context, string, string) (string, error) {
+		calls++
+		return "", context.DeadlineExceeded
+	})
+	for _, name := range []string{"a", "b", "c"} {
+		l.store("", types.NamespacedName{Name: name}, name, nil)
+		if got, err := read("", name); got != name || err != nil || calls != 1 {
+			t.Errorf("%s: got %q, %v after %d requests", name, got, err, calls)
+		}
+	}
+}
+
+func TestARunningPodDoesNotNeedItsRuntimeClass(t *testing.T) {
+	r := Request{
+		Pod:      &v1.Pod{Spec: v1.PodSpec{RuntimeClassName: new("deleted")}},
+		Observed: podlife.Observed{Sandboxes: []podlife.Sandbox{{Handler: "old"}, {Handler: "crun", Ready: true}}},
+	}
+	if got, err := new(Executor).currentHandler(t.Context(), r); got != "crun" || err != nil {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -27,7 +27,7 @@ type Volumes interface {
 	// Mounts returns the mounts for the container's volumeMounts, with subPath and subPathExpr
 	// resolved (env is the container's environment). An error is shown as the message of
 	// CreateContainerConfigError.
-	Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env map[string]string) ([]*runtimeapi.Mount, error)
+	Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env map[string]string, runtimeHandler string) ([]*runtimeapi.Mount, error)
 
 	// Path returns the host directory of one volume, for env.valueFrom.fileKeyRef.
 	Path(pod *v1.Pod, volume string) (string, error)

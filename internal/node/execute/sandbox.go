@@ -41,6 +41,17 @@ func (e *Executor) sandboxConfig(pod *v1.Pod, attempt uint32) (*runtimeapi.PodSa
 	})
 }
 
+// currentHandler returns the runtime handler of the pod's ready sandbox, so that containers restart even if the
+// RuntimeClass is deleted or cannot be read. Without such a sandbox, it looks up the RuntimeClass.
+func (e *Executor) currentHandler(ctx context.Context, r Request) (string, error) {
+	for _, s := range r.Observed.Sandboxes {
+		if s.Ready {
+			return s.Handler, nil
+		}
+	}
+	return e.handler(ctx, r.Pod)
+}
+
 func (e *Executor) handler(ctx context.Context, pod *v1.Pod) (string, error) {
 	if pod.Spec.RuntimeClassName == nil || *pod.Spec.RuntimeClassName == "" {
 		return "", nil

@@ -9,22 +9,32 @@ import (
 // Rebase returns status with the parts that controllers own taken from stored, the pod's latest status in the API. A patch
 // from stored to the result therefore reverts nothing that they have written since status was generated.
 func Rebase(status v1.PodStatus, stored *v1.PodStatus) v1.PodStatus {
+	ours, theirs := indexConditions(status.Conditions), indexConditions(stored.Conditions)
 	var merged []v1.PodCondition
 	for _, c := range stored.Conditions {
-		if !nodeConditions[c.Type] && conditionIndex(status.Conditions, c.Type) < 0 {
+		if _, found := ours[c.Type]; !found && !nodeConditions[c.Type] {
 			merged = append(merged, c)
 		}
 	}
 	for _, c := range status.Conditions {
 		if nodeConditions[c.Type] || c.Type == v1.DisruptionTarget && c.Reason == v1.PodReasonTerminationByKubelet {
 			merged = append(merged, c)
-		} else if i := conditionIndex(stored.Conditions, c.Type); i >= 0 {
+		} else if i, found := theirs[c.Type]; found {
 			merged = append(merged, stored.Conditions[i])
 		}
 	}
 	status.Conditions = merged
 	status.ResourceClaimStatuses, status.ExtendedResourceClaimStatus = stored.ResourceClaimStatuses, stored.ExtendedResourceClaimStatus
 	return status
+}
+
+// indexConditions maps each condition type to its first index in list.
+func indexConditions(list []v1.PodCondition) map[v1.PodConditionType]int {
+	index := make(map[v1.PodConditionType]int, len(list))
+	for i, c := range slices.Backward(list) {
+		index[c.Type] = i
+	}
+	return index
 }
 
 func conditionIndex(list []v1.PodCondition, kind v1.PodConditionType) int {

@@ -356,7 +356,7 @@ func TestMounts(t *testing.T) {
 		{Name: "config", MountPath: "/k", SubPath: "k"},
 	}
 	r.setup(pod)
-	mounts, err := r.m.Mounts(context.Background(), pod, c, map[string]string{"WHO": "me"})
+	mounts, err := r.m.Mounts(context.Background(), pod, c, map[string]string{"WHO": "me"}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -387,7 +387,7 @@ func TestMounts(t *testing.T) {
 	}
 	r.reads(r.path(pod, "config", "k"), "v2")
 	r.reads(mounts[2].HostPath, "v1")
-	if _, err := r.m.Mounts(context.Background(), pod, c, map[string]string{"WHO": "me"}); err != nil {
+	if _, err := r.m.Mounts(context.Background(), pod, c, map[string]string{"WHO": "me"}, ""); err != nil {
 		t.Fatal(err)
 	}
 	r.reads(mounts[2].HostPath, "v2")
@@ -404,7 +404,7 @@ func TestMountsWithoutAFolderOfTheirOwn(t *testing.T) {
 		volumeOf("image", v1.VolumeSource{Image: &v1.ImageVolumeSource{Reference: "example.com/data:1"}}))
 	pod.Spec.Containers[0].VolumeMounts[1].SubPath = "sub"
 	r.setup(pod)
-	mounts, err := r.m.Mounts(context.Background(), pod, &pod.Spec.Containers[0], nil)
+	mounts, err := r.m.Mounts(context.Background(), pod, &pod.Spec.Containers[0], nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}

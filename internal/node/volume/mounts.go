@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -22,10 +21,11 @@ import (
 const subPathsDir = hostdirs.SubPaths
 
 // Mounts returns the CRI mounts for the container's volumeMounts. env is the container's environment, for subPathExpr.
-func (m *Manager) Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env map[string]string) ([]*runtimeapi.Mount, error) {
+// handler is the pod's runtime handler.
+func (m *Manager) Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env map[string]string, handler string) ([]*runtimeapi.Mount, error) {
 	out := make([]*runtimeapi.Mount, 0, len(c.VolumeMounts))
 	for i := range c.VolumeMounts {
-		mount, err := m.mount(ctx, pod, c, i, env)
+		mount, err := m.mount(ctx, pod, c, i, env, handler)
 		if err != nil {
 			return nil, err
 		}
@@ -34,7 +34,7 @@ func (m *Manager) Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env 
 	return out, makeNestedMountPoints(pod, c, out)
 }
 
-func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index int, env map[string]string) (*runtimeapi.Mount, error) {
+func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index int, env map[string]string, handler string) (*runtimeapi.Mount, error) {
 	want := &c.VolumeMounts[index]
 	vol := findVolume(pod, want.Name)
 	if vol == nil {
@@ -51,7 +51,7 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	if err != nil {
 		return nil, err
 	}
-	recursive, err := m.recursiveReadOnly(ctx, pod, want)
+	recursive, err := m.recursiveReadOnly(handler, want)
 	if err != nil {
 		return nil, fmt.Errorf("failed to resolve recursive read-only mode: %w", err)
 	}
@@ -128,7 +128,7 @@ func propagationOf(want *v1.VolumeMount) (runtimeapi.MountPropagation, error) {
 	return 0, fmt.Errorf("invalid MountPropagation mode: %q", *want.MountPropagation)
 }
 
-func (m *Manager) recursiveReadOnly(ctx context.Context, pod *v1.Pod, want *v1.VolumeMount) (bool, error) {
+func (m *Manager) recursiveReadOnly(handler string, want *v1.VolumeMount) (bool, error) {
 	if want.RecursiveReadOnly == nil || *want.RecursiveReadOnly == v1.RecursiveReadOnlyDisabled {
 		return false, nil
 	}
@@ -137,14 +137,6 @@ func (m *Manager) recursiveReadOnly(ctx context.Context, pod *v1.Pod, want *v1.V
 	}
 	if p := want.MountPropagation; p != nil && *p != v1.MountPropagationNone {
 		return false, fmt.Errorf("volume %q requested recursive read-only mode, but it is not compatible with propagation %q", want.Name, *p)
-	}
-	handler := ""
-	if name := pod.Spec.RuntimeClassName; name != nil && *name != "" {
-		class, err := m.cfg.Client.NodeV1().RuntimeClasses().Get(ctx, *name, metav1.GetOptions{})
-		if err != nil {
-			return false, err
-		}
-		handler = class.Handler
 	}
 	supported := m.cfg.RecursiveReadOnly != nil && m.cfg.RecursiveReadOnly(handler)
 	switch *want.RecursiveReadOnly {

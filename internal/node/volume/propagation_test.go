@@ -190,7 +190,7 @@ func TestMountPathIsBounded(t *testing.T) {
 	c := &pod.Spec.Containers[0]
 	c.VolumeMounts[0].MountPath = strings.Repeat("/a", maxPathLength)
 	r.setup(pod)
-	if _, err := r.m.Mounts(context.Background(), pod, c, nil); err == nil || !strings.Contains(err.Error(), "mountPath") {
+	if _, err := r.m.Mounts(context.Background(), pod, c, nil, ""); err == nil || !strings.Contains(err.Error(), "mountPath") {
 		t.Errorf("got %v, want an error about mountPath", err)
 	}
 }
