@@ -10,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
@@ -36,7 +37,11 @@ func openCluster(list string, c config.Config) (config.Cluster, error) {
 		return config.LoadCluster(c, nil)
 	}
 	defer unlock()
-	loaded, err := config.LoadCluster(c, listedRanges(list))
+	taken := listedRanges(list)
+	if err := checkLinkPrefix(list, c.Layout); err != nil {
+		return config.Cluster{}, err
+	}
+	loaded, err := config.LoadCluster(c, taken)
 	if err != nil {
 		return config.Cluster{}, err
 	}
@@ -88,4 +93,20 @@ func Listed() (dirs []string) {
 		}
 	}
 	return dirs
+}
+
+// checkLinkPrefix rejects a new cluster whose veth names would have the same prefix as those of a listed cluster.
+// Firewall rules and cleanup select veths by that prefix, which holds only part of the cluster ID.
+func checkLinkPrefix(list string, l layout.Layout) error {
+	if _, err := os.Stat(l.Cluster()); err == nil {
+		return nil
+	}
+	links, _ := filepath.Glob(filepath.Join(list, "*")) // the pattern is valid
+	for _, link := range links {
+		if id := filepath.Base(link); id != l.ID && nft.PodLinkPrefix(id) == nft.PodLinkPrefix(l.ID) {
+			dir, _ := os.Readlink(link)
+			return fmt.Errorf("this cluster's network interface names would collide with those of the cluster in %s: choose another name or data directory", dir)
+		}
+	}
+	return nil
 }

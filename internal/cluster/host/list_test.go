@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/proa-project/proa/internal/config"
@@ -41,5 +42,21 @@ func TestStoppedClustersKeepTheirRanges(t *testing.T) {
 	}
 	if third := open("third"); !reflect.DeepEqual(third.Ranges, first.Ranges) {
 		t.Errorf("a new cluster has %v, want those of the removed one, %v", third.Ranges, first.Ranges)
+	}
+}
+
+func TestOnlyANewClusterIsRejectedForItsLinkPrefix(t *testing.T) {
+	list := t.TempDir()
+	first, second := layout.Layout{ID: "abcde111", Data: t.TempDir()}, layout.Layout{ID: "abcde222", Data: t.TempDir()}
+	if _, err := openCluster(list, config.Config{Layout: first}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := openCluster(list, config.Config{Layout: second}); err == nil || !strings.Contains(err.Error(), first.Data) {
+		t.Errorf("new cluster: got %v, want an error that names %s", err, first.Data)
+	}
+	for _, list := range []string{t.TempDir(), list} { // the first pass creates the cluster
+		if _, err := openCluster(list, config.Config{Layout: second}); err != nil {
+			t.Errorf("existing cluster: %v", err)
+		}
 	}
 }
