@@ -51,6 +51,7 @@ func (s *system) statusWithoutProblem() control.Status {
 		PID:       os.Getpid(),
 		KeeperPID: s.runtime.KeeperPID(),
 		Node:      s.cluster.Node,
+		APIOnly:   s.role == RoleAPIOnly,
 		DataDir:   s.layout.Data,
 		CRISocket: s.layout.CRI(),
 		Version:   version.Proa,

@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/cluster/envtest"
 	"github.com/proa-project/proa/internal/config"
-	"github.com/proa-project/proa/internal/config/version"
-	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -28,39 +25,17 @@ require root.`,
   go test ./...`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := writeAssets()
+			export, err := envtest.Install()
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "export KUBEBUILDER_ASSETS=%s\n", quoteShell(dir))
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), export)
 			return err
 		},
 	}
 	cmd.AddCommand(newEnvtestEtcd(servers.Etcd), newEnvtestAPIServer(servers.API))
 	return cmd
 }
-
-// writeAssets writes envtest's wrapper scripts to the user's cache directory, and returns the directory that holds
-// them.
-func writeAssets() (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "proa", "envtest", version.Proa)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	for name, command := range map[string]string{"etcd": "envtest etcd", "kube-apiserver": "envtest kube-apiserver", "kubectl": "kubectl"} {
-		script := fmt.Sprintf("#!/bin/sh\nexec %s %s \"$@\"\n", quoteShell(process.Executable()), command)
-		if err := atomicfile.Write(filepath.Join(dir, name), []byte(script), 0o755); err != nil {
-			return "", err
-		}
-	}
-	return dir, nil
-}
-
-func quoteShell(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 func newEnvtestEtcd(run func(context.Context, config.EtcdServer) error) *cobra.Command {
 	var c config.EtcdServer

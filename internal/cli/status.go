@@ -111,7 +111,7 @@ func printStatus(w io.Writer, s control.Status, format output) error {
 func stateOf(s control.Status) string {
 	switch {
 	case !s.Running:
-		return "no answer"
+		return "unreachable"
 	case s.NoQuorum:
 		return "no quorum"
 	case !s.Ready:
@@ -126,7 +126,9 @@ func stateOf(s control.Status) string {
 // value are not printed.
 func describe(s control.Status, state string) [][2]string {
 	lines := [][2]string{{"node", s.Node + " (" + state + ")"}, {"API server", s.APIServer}, {"kubeconfig", s.Kubeconfig}}
-	if s.APIServer == "" { // only the container runtime is running
+	if s.APIOnly {
+		lines[0], s.CRISocket = [2]string{"mode", "API only (" + state + ")"}, ""
+	} else if s.APIServer == "" { // only the container runtime is running
 		lines = [][2]string{{"runtime", s.CRISocket + " (" + state + ")"}}
 	}
 	lines = append(lines, [2]string{"servers", serversText(s)})

@@ -17,6 +17,8 @@ func TestStatusSaysWhatThereIs(t *testing.T) {
 			"node        n (ready)\nAPI server  https://a\nkubeconfig  /k\ndata        /d\nprocesses   proa 1, keeper 2\nversion     v\n"},
 		"a node of another": {func(s *control.Status) { s.APIServer, s.Ready = "https://a", false },
 			"node        n (starting)\nAPI server  https://a\ndata        /d\nprocesses   proa 1, keeper 2\nversion     v\n"},
+		"API only": {func(s *control.Status) { s.APIServer, s.KeeperPID, s.APIOnly = "https://a", 0, true },
+			"mode        API only (ready)\nAPI server  https://a\ndata        /d\nprocesses   proa 1\nversion     v\n"},
 		"on another runtime": {func(s *control.Status) { s.APIServer, s.KeeperPID = "https://a", 0 },
 			"node        n (ready)\nAPI server  https://a\nruntime     /s\ndata        /d\nprocesses   proa 1\nversion     v\n"},
 		"the runtime alone": {func(*control.Status) {},

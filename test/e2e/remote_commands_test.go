@@ -35,7 +35,7 @@ func commandsForOtherNodes(s *session, first string, second *cluster.Cluster) {
 	s.proa(s.cluster, "why web", "on node second", "Running")
 	s.proa(s.cluster, "status --node second", "second (ready)", second.Data)
 	s.proa(s.cluster, "status --all-nodes", "second", first, "server")
-	s.proaFails(s.cluster, "status --node second,absent", "no answer", `nodes "absent" not found`)
+	s.proaFails(s.cluster, "status --node second,absent", "unreachable", `nodes "absent" not found`)
 	s.proaFails(s.cluster, "status --node ../second", "not the name of a node")
 
 	archive := busyboxArchive(s)

@@ -37,6 +37,7 @@ type Status struct {
 	PID        int    `json:"pid,omitempty"`
 	KeeperPID  int    `json:"keeperPid,omitempty"`
 	Node       string `json:"node,omitempty"`
+	APIOnly    bool   `json:"apiOnly,omitempty"`    // no node or container runtime is running
 	APIServer  string `json:"apiServer,omitempty"`  // URL
 	Kubeconfig string `json:"kubeconfig,omitempty"` // path of the admin kubeconfig; empty on an agent
 	// Servers lists the names of the cluster's servers; only a server reports it. The API needs at least Quorum of
