@@ -86,7 +86,8 @@ func run() error {
 		}
 		cfg.Handover = h
 	}
-	if err := cgroup.AvoidDelays(); err != nil { // for example, permission denied
+	if err := cgroup.AvoidDelays(); err != nil {
+		// This is only an optimization, so a failure such as "permission denied" is not fatal.
 		cfg.Log.Info("Pod startup is about 10 ms slower than it could be", "err", err)
 	}
 	backend, err := oci.New(cfg.Run+"/keeper/oci", cfg.Pause, cfg.Log)

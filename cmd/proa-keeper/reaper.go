@@ -18,8 +18,8 @@ import (
 // containers. See startReaper.
 const underReaperFlag = "-under-reaper"
 
-// resetFlag indicates that the restart function has already reset this process's inherited attributes. An upgrade omits
-// the flag, so the new binary resets them again.
+// resetFlag tells a re-executed proa-keeper that the process attributes inherited from its parent were already reset
+// (see the restart function). The flag is not passed on during an upgrade, so the new binary repeats the reset.
 const resetFlag = "-reset"
 
 // restart resets the attributes that this process inherited from its parent and then re-executes the binary, so that
@@ -39,9 +39,9 @@ func restart(cfg server.Config, withReaper bool) error {
 	return fmt.Errorf("execute %s: %w", self, syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()))
 }
 
-// startReaper replaces this process with a reaper (internal/runtime/pause/reaper.c). The reaper runs proa-keeper as its
-// child, and records the exit statuses of containers that are orphaned if proa-keeper dies. Containers that this
-// process started before an upgrade become children of the reaper. startReaper returns only on failure.
+// startReaper execs the reaper (internal/runtime/pause/reaper.c), which then runs proa-keeper as its child. If
+// proa-keeper dies, the reaper adopts the orphaned containers and records their exit statuses. The exec keeps the PID,
+// so containers started before an upgrade become children of the reaper. startReaper returns only on failure.
 func startReaper(run, pause, self string, args []string) error {
 	// Check that the pause binary supports reaper mode. An older binary would ignore its arguments and sleep forever.
 	binary, err := os.ReadFile(pause)

@@ -186,8 +186,8 @@ func (s *system) openSafeMode() error {
 	return nil
 }
 
-// stopPods stops the node's containers if proa is exiting because the host or its container is shutting down.
-// Otherwise systemd would wait 90 s for their processes. All components must have returned.
+// stopPods stops the node's containers during a host shutdown, so that systemd does not wait 90 s for them. It also
+// stops them if proa itself runs in a container that is stopping. It must be called after all components have stopped.
 func (s *system) stopPods(ctx context.Context) {
 	if !systemd.Stopping(ctx) && !container.Stopping() {
 		return

@@ -40,7 +40,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	return mux
 }
 
-// checkPodNetwork tests the connections that pods need, without NetworkPolicies.
+// checkPodNetwork tests pod connectivity. NetworkPolicies are not applied to the test traffic.
 func (s *system) checkPodNetwork(ctx context.Context) error {
 	if s.node.kubelet.get() == nil || !s.builtInRuntime() {
 		return nil // the network is not up yet, or belongs to an external runtime

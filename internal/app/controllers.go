@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podrange"
 )
 
-// leaseWork maps each leader election Lease to the component name by which safe mode pauses the leader's work.
+// leaseWork maps the name of a leader election Lease to the name of the corresponding component in package safemode.
 var leaseWork = map[string]string{kubeclient.Scheduler: safemode.Scheduler, kubeclient.ControllerManager: safemode.Controllers}
 
 // elect runs a component while this server holds the named Lease. The start function creates the component with
@@ -77,8 +77,8 @@ func (s *system) startControllers(ctx context.Context, shared informer.Factory, 
 	return nil
 }
 
-// nodeSigner signs node certificates. It also accepts node addresses in pod CIDRs that were added after the cluster was
-// created.
+// nodeSigner signs node certificates. It extends the allowed node addresses with the pod CIDRs that were added after
+// the cluster was created.
 type nodeSigner struct {
 	*credentials.Set
 	added func() []netip.Prefix

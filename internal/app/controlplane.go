@@ -106,7 +106,7 @@ func (s *system) auditConfig() apiserver.Audit {
 	return a
 }
 
-// openServers opens the registry of the cluster's servers, and maintains this server's entry until ctx is cancelled.
+// openServers adds this server to the list of servers in etcd, and keeps the entry up to date until ctx is cancelled.
 func (s *system) openServers(ctx context.Context, components *errgroup.Group, encryptionFile string) (err error) {
 	own := servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr()}
 	if own.Encryption, err = servers.EncryptionDigest(encryptionFile); err != nil {

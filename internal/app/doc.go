@@ -10,7 +10,7 @@
 //	                      ├▶ images ────┼▶ CRI service ──────────────────┘
 //	                      └▶ network ───┘
 //
-// An agent joins a control plane on other hosts instead:
+// An agent has no control plane and joins a remote one. It starts like this:
 //
 //	lock ─▶ cluster.json ─▶ join, certificates ─▶ informers ─▶ node agent ─▶ Ready
 //

@@ -71,7 +71,7 @@ func (s *system) openToPeers() (port int, err error) {
 	return etcdmember.OpenToPeers(s.controlPlane.etcd.get(), s.layout, &s.clusterFile)
 }
 
-// agentProblem returns why an agent is not a working part of its cluster, or nil.
+// agentProblem returns an error if this agent cannot reach the control plane or has a stale pod CIDR.
 func (s *system) agentProblem(ctx context.Context) error {
 	if err := s.node.member.get().Reachable(ctx); err != nil {
 		return err

@@ -61,8 +61,8 @@ func (s *system) reservedPorts() (ports []uint16) {
 	return ports
 }
 
-// hostAddrs returns the current addresses of this host and of the control plane. On a server, the host's address is the
-// one at which other nodes reach it, unless --node-ip overrides it.
+// hostAddrs returns the current addresses of this host and of the control plane. A server uses the address at which
+// other nodes reach it. The --node-ip flag overrides the host's address.
 func (s *system) hostAddrs(ctx context.Context) (m podnet.MachineAddrs) {
 	if s.role == RoleAgent {
 		var err error

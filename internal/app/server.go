@@ -25,7 +25,8 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 		return err
 	}
 	if !s.cluster.Pods.IsValid() && !s.cluster.RanBefore(s.layout) {
-		s.cluster.SetPodRanges(s.podRange().Initial()) // saved by etcdmember.Identify
+		// Choose the initial pod CIDRs. etcdmember.Identify saves them later.
+		s.cluster.SetPodRanges(s.podRange().Initial())
 	}
 	s.config.Progress("Starting etcd, the keeper and the image store")
 	if err := s.open(ctx); err != nil {

@@ -14,7 +14,9 @@ func (s *system) status() control.Status {
 	st := s.statusWithoutProblem()
 	if st.Ready {
 		var err error
-		if s.role == RoleAgent { // first, because a stale pod CIDR also makes the API server reject the node's updates
+		// Check for agent problems first, because they can be the root cause of the other problems. For example, a
+		// stale pod CIDR makes the API server reject the node's updates.
+		if s.role == RoleAgent {
 			err = s.agentProblem(context.Background())
 		}
 		if err == nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/addons"
 )
 
-func TestUpWaitsForTheIngressPortOnlyWhileItMayCome(t *testing.T) {
+func TestUpWaitsForIngressPortOnlyWhilePending(t *testing.T) {
 	port80 := func(service string) control.Status {
 		return control.Status{Localhost: []control.Forward{{Service: service, Protocol: "TCP", Port: 80, LocalPort: 8080}}}
 	}

@@ -94,7 +94,8 @@ func (b clusterBackup) write(ctx context.Context, w io.Writer) error {
 // probeTimeout is how long a node may take to start sending its volume archive.
 const probeTimeout = 30 * time.Second
 
-// probe returns the nodes that can send their volumes. It sets the problem field of the volumes on all other nodes.
+// probe returns the nodes that can send their volumes. If a node cannot, the error is stored in the problem field of
+// each of its volumes.
 func (b clusterBackup) probe(ctx context.Context, absent []absentVolume) (sources []string) {
 	problems := map[string]error{}
 	for _, v := range absent {

@@ -51,8 +51,8 @@ Archives are accepted too, as by "proa image import".`,
 	return cmd
 }
 
-// isArchive reports whether arg names an archive rather than an image. Executables and directories other than OCI
-// layouts do not count, because a project's binary or directory often has the same name as its image.
+// isArchive reports whether arg is the path of an image archive or OCI layout, rather than an image name. An executable
+// or ordinary directory with that name is ignored, because projects often name these after their image.
 func isArchive(arg string) bool {
 	if arg == "-" || strings.IndexAny(arg, "./") == 0 || slices.Contains([]string{".tar", ".tgz", ".gz", ".zst"}, filepath.Ext(arg)) {
 		return true

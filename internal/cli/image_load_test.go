@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestLoadTellsArchivesFromImageNames(t *testing.T) {
+func TestLoadDistinguishesArchivesFromImageNames(t *testing.T) {
 	t.Chdir(t.TempDir())
 	err := errors.Join(os.Mkdir("source", 0o755), os.Mkdir("layout", 0o755), os.WriteFile("layout/oci-layout", nil, 0o644),
 		os.WriteFile("binary", nil, 0o755), os.WriteFile("saved", nil, 0o644))

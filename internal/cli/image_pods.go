@@ -51,8 +51,8 @@ func (s *imageStores) printObstacles(ctx context.Context, w io.Writer, imported 
 	}
 }
 
-// onlyNamed replaces each image's tags with the given names, if there are any. This limits the warnings of
-// printObstacles to the names just imported; the same image may have other tags that were pulled from a registry.
+// onlyNamed replaces each image's tags with the given names, if any, so that later warnings cover only the names that
+// were just imported. The image may also have other tags from an earlier pull.
 func onlyNamed(imported []images.Image, names []string) []images.Image {
 	for i := 0; len(names) > 0 && i < len(imported); i++ {
 		imported[i].Tags = nil

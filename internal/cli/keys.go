@@ -112,7 +112,7 @@ cannot be undone. The command is rejected while something is known to need the o
 			case pki.Trusting.String():
 				return errors.New("the new keys are not used for signing yet, so the old ones cannot be retired")
 			case pki.Signing.String():
-				return errors.New("the old keys are still needed, and nothing was changed; --force cuts off everything listed above")
+				return errors.New("the old keys are still needed, and nothing was changed; --force retires them anyway, and everything listed above loses access")
 			}
 			return nil
 		},

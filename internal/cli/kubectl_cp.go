@@ -29,8 +29,8 @@ func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	}
 }
 
-// mistakenForPatterns returns the files and directories under path whose names, as glob patterns, match other files or
-// nothing.
+// mistakenForPatterns returns the files and directories under path that `kubectl cp` would not copy correctly, because
+// it treats names such as "[slug].js" as glob patterns.
 func mistakenForPatterns(path string) (names []string) {
 	_ = filepath.WalkDir(filepath.Clean(path), func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

@@ -49,8 +49,8 @@ context. Select a cluster with --name or, if it has no name, with --data-dir.`,
 	return cmd
 }
 
-// runsEphemeral recognizes an ephemeral cluster by its server's flags. The mount table is not enough, because an
-// --api-only cluster may not be on tmpfs.
+// runsEphemeral reports whether the running server has the flags of an ephemeral cluster. Checking for a tmpfs mount is
+// not enough, because an ephemeral --api-only cluster might use an ordinary directory.
 func runsEphemeral(ctx context.Context, dataDir string) bool {
 	l, err := layout.For(dataDir)
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 
 const apiPortFlag = "api-port"
 
-// registerCluster makes a non-default cluster visible to `proa list`, and chooses a free API port if the cluster is
-// new. It does nothing inside the rootless namespaces, where the host's ports are not visible. The caller calls release
-// when the command ends.
+// registerCluster makes a non-default cluster visible to `proa list`, and reserves a free API port if the cluster is
+// new. The caller must call release when the command finishes. Inside the rootless namespaces it does nothing, because
+// the host's ports are not visible there.
 func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err error) {
 	l := c.Layout
 	name := datadir.NameOf(l.Data)

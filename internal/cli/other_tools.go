@@ -30,7 +30,8 @@ var equivalents = []struct{ commands, advice string }{
 	{"get, apply, describe, logs, exec, run", "kubectl's commands follow `proa kubectl`"},
 }
 
-// explainUnknown returns an error with proa's equivalent if args are a command of another tool, and otherwise nil.
+// explainUnknown checks whether args are a kind, k3d or minikube command. If so, it returns an error that suggests the
+// equivalent proa command.
 func explainUnknown(root *cobra.Command, args []string) error {
 	if _, _, err := root.Find(args); err != nil {
 		for len(args) > 1 && strings.HasPrefix(args[0], "--") { // skip leading flags, which select the cluster
@@ -62,7 +63,7 @@ func noOperands(cmd *cobra.Command, args []string) error {
 	case datadir.CheckName(args[0]) == nil && cmd.Flags().NFlag() == 0:
 		flag = "--name "
 	default:
-		return fmt.Errorf("unexpected argument %q: select a cluster with --name, and join an optional value to its flag with =", args[0])
+		return fmt.Errorf("unexpected argument %q: select a cluster with --name, and write optional flag values as --flag=value", args[0])
 	}
 	return fmt.Errorf("unexpected argument %q: did you mean %s%[1]s?", args[0], flag)
 }

@@ -132,7 +132,7 @@ func (c clusterRanges) add(ctx context.Context, wanted []netip.Prefix, force boo
 	}
 	if !force {
 		if err := c.askNodes(ctx, nodes, wanted); err != nil {
-			return fmt.Errorf("%w\nNothing was added. Choose another range, or start and upgrade the nodes; --force adds it regardless", err)
+			return fmt.Errorf("%w\nNothing was added. Choose another range, or make sure that all nodes are running and upgraded; --force skips this check", err)
 		}
 	}
 	metav1.SetMetaDataAnnotation(&record.ObjectMeta, noderange.AddedAnnotation, podnet.Join(ranges.Added))

@@ -16,8 +16,8 @@ const (
 	noProxyFlag   = "no-proxy"
 )
 
-// proxyFlags adds the proxy flags to a command that starts a server in the background. The flags are an alternative to
-// the proxy environment variables, which sudo drops, and are saved in the same way.
+// proxyFlags adds the HTTP proxy flags to a command that starts a background server. They are an alternative to
+// HTTPS_PROXY and related variables, which sudo drops. Like those variables, the flags are saved in proxy.yaml.
 func proxyFlags(f *pflag.FlagSet) {
 	f.String(httpProxyFlag, "", `URL of the proxy for HTTP and HTTPS, or "none" (default: $HTTPS_PROXY and $HTTP_PROXY, or the previous value)`)
 	f.String(noProxyFlag, "", "hosts, domains and CIDRs that bypass the proxy, separated by commas (default: $NO_PROXY, or the previous value)")

@@ -175,8 +175,8 @@ func (s *selection) implicit() (string, error) {
 	return cmp.Or(dir, datadir.Default()), err
 }
 
-// intentOf classifies a command by its effect on the cluster. Unlisted commands count as inventory.Change, so they
-// never default to the cluster of the current kubeconfig context.
+// intentOf classifies a command by its effect on the cluster. The default is inventory.Change, which ignores the
+// current kubeconfig context when selecting a cluster.
 func intentOf(cmd *cobra.Command) inventory.Intent {
 	purge, _ := cmd.Flags().GetBool("purge") // false for commands without --purge
 	switch {
@@ -212,8 +212,8 @@ func (s *selection) warnOfOwnName() {
 	}
 }
 
-// selects reports whether the named cluster exists and matches --data-dir, if that flag is set. Both can be given,
-// because --data-dir is added when a command is re-executed in the rootless namespaces.
+// selects reports whether the named cluster exists and, if --data-dir is set, is in that directory. A command can have
+// both a name and --data-dir, because proa adds --data-dir when it re-executes itself in rootless mode.
 func (s *selection) selects(name string) bool {
 	if datadir.CheckName(name) != nil {
 		return false
@@ -223,8 +223,8 @@ func (s *selection) selects(name string) bool {
 	return exists && (!hasData || sameCluster(dir, data))
 }
 
-// protectLeadingName rewrites `proa --name X COMMAND` to use --cluster if COMMAND defines its own --name flag.
-// Otherwise cobra would assign X to the command's flag.
+// protectLeadingName rewrites `proa --name X COMMAND` to `proa --cluster X COMMAND` if COMMAND defines its own --name
+// flag. Otherwise cobra would assign the cluster name X to that unrelated flag.
 func protectLeadingName(root *cobra.Command, args []string) []string {
 	if cmd, _, err := root.Find(args); err != nil || ownNameFlag(cmd) == nil {
 		return args
@@ -242,8 +242,9 @@ func protectLeadingName(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// cutFrom removes the cluster selection flags from kubectl's arguments and applies them. The flags must come first,
-// except that --name may come later if it names an existing cluster and the kubectl command has no --name flag.
+// cutFrom applies proa's --name and --data-dir flags and removes them from kubectl's arguments. They are recognized at
+// the start of args. A later --name is recognized only if its value is an existing cluster and the kubectl command does
+// not define --name itself.
 func (s *selection) cutFrom(args []string) (rest []string, err error) {
 	hasOwn := slices.Contains(args, "expose") || slices.Contains(args, "autoscale")
 	for ; len(args) > 0 && args[0] != "--"; args = args[1:] {

@@ -29,7 +29,7 @@ func TestStatusShowsEachServersHealth(t *testing.T) {
 	}
 }
 
-func TestVolumesThatABackupLacksOrAPurgeDeletesAreNamed(t *testing.T) {
+func TestBackupAndPurgeListAffectedVolumes(t *testing.T) {
 	l := layout.Layout{Data: t.TempDir(), Run: t.TempDir()}
 	if err := os.MkdirAll(filepath.Join(l.Storage(), "pvc-near"), 0o700); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-func TestStatusSaysWhatThereIs(t *testing.T) {
+func TestStatusShowsOnlyPresentComponents(t *testing.T) {
 	base := control.Status{Running: true, Ready: true, PID: 1, KeeperPID: 2, Node: "n", DataDir: "/d", CRISocket: "/s", Version: "v"}
 	for name, c := range map[string]struct {
 		change func(*control.Status)

@@ -91,7 +91,7 @@ who has such a token can obtain the cluster's private keys.`,
 	return cmd
 }
 
-// asServer is the value of --server when it is given without an argument. The space distinguishes it from any URL.
+// asServer is the placeholder value of a bare --server flag. It contains a space, so it cannot be mistaken for a URL.
 const asServer = "another server"
 
 // createToken creates a join token and prints the join command. If server settings are given, the token joins a server;

@@ -94,8 +94,8 @@ func (s *settingSources) checkRereadable() error {
 	return nil
 }
 
-// fileKeys returns the flags that proa.yaml can set. If the command line selects a cluster in any way, the file's
-// selection has no effect.
+// fileKeys returns the flags that proa.yaml can set. If the command line already selects a cluster, the keys in
+// proa.yaml that select one are accepted but ignored.
 func fileKeys(flags *pflag.FlagSet) *pflag.FlagSet {
 	keys := pflag.NewFlagSet("", pflag.ContinueOnError)
 	selected := slices.ContainsFunc(selectingFlags, flags.Changed)

@@ -41,8 +41,8 @@ func listVolumes(ctx context.Context, l layout.Layout) ([]v1.PersistentVolume, e
 	return list.Items, nil
 }
 
-// confirmPurge asks a user at a terminal before the volumes of a node that has joined a cluster are deleted. The rest
-// of the cluster keeps running, so users may not realize that this node has the only copy of the data.
+// confirmPurge asks for confirmation before deleting the volumes of one node in a multi-host cluster. The rest of the
+// cluster keeps running, so users may not realize that this node has the only copy of the data.
 func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layout) error {
 	c := config.PeekCluster(l)
 	dirs, _ := os.ReadDir(l.Storage()) // the directory is missing if no volume was ever created
@@ -65,7 +65,7 @@ func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layou
 	return errors.New("nothing was changed; `proa backup FILE --volumes` saves the volumes")
 }
 
-// reportDeletedVolumes prints the given node's volumes, which are about to be deleted by a purge of cluster l.
+// reportDeletedVolumes prints the volumes of a node that is about to be purged.
 func reportDeletedVolumes(ctx context.Context, w io.Writer, l, node layout.Layout) {
 	dirs, _ := os.ReadDir(node.Storage()) // the directory is missing if no volume was ever created
 	if len(dirs) == 0 {

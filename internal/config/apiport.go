@@ -15,7 +15,7 @@ const DefaultAPIPort = 6443
 // is zero before the first start.
 func PeekCluster(l layout.Layout) (kept Cluster) {
 	if data, err := os.ReadFile(l.Cluster()); err == nil {
-		_ = json.Unmarshal(data, &kept) // the server reports a corrupt file
+		_ = json.Unmarshal(data, &kept) // ignore a corrupt file here; the server reports it at startup
 	}
 	return kept
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-func TestThePortThatAStartTakes(t *testing.T) {
+func TestAPIPortSelection(t *testing.T) {
 	for _, c := range []struct {
 		kept   string
 		config Config

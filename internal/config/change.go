@@ -47,7 +47,8 @@ func (c Cluster) CheckRestart(want Config) error {
 
 // RevertFlags restores the fields that the flags of a failed start may have changed.
 func (c *Cluster) RevertFlags(failed Config, before Cluster) {
-	if before.Node == "" && failed.Join.Server != "" { // keep the flags that the node has just joined with
+	// If the failed start was the node's first join, there are no earlier values to restore.
+	if before.Node == "" && failed.Join.Server != "" {
 		return
 	}
 	if failed.CRISocket != "" || failed.CNI.ConfDir != "" || len(failed.CNI.PluginDirs) > 0 {

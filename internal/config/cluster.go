@@ -31,15 +31,15 @@ type Cluster struct {
 	KubeletPort int `json:"kubeletPort,omitempty"`
 	// Runtime is the CRI socket of the runtime used last; "" means the built-in one.
 	Runtime string `json:"runtime,omitempty"`
-	// CNI names the CNI plugins used last; the zero value means the built-in network.
+	// CNI is the CNI configuration of the last start; the zero value means the built-in network.
 	CNI CNI `json:"cni,omitzero"`
 	// Network holds the settings of --pod-mtu and --pod-encryption.
 	Network Network `json:"network,omitzero"`
-	// Server is set on a node whose control plane runs on another host: the URL of the API
-	// server. Ranges come from that server too.
+	// Server is the API server's URL. It is set only if the control plane runs on another host, which then also
+	// provides the Ranges field.
 	Server string `json:"server,omitempty"`
-	// Pods is the node's pod CIDR. It is unset on a node that has not joined yet. It is also unset on a first server
-	// created by an older release; that server uses the first /24 of the cluster CIDR.
+	// Pods is the node's pod CIDR. It is unset until the node has joined. Older releases did not set it for the
+	// cluster's first server, which then uses the first /24 of the cluster CIDR.
 	Pods netip.Prefix `json:"pods,omitzero"`
 	// SecondPods is the node's pod CIDR of the second IP family, if the cluster has one.
 	SecondPods netip.Prefix `json:"secondPods,omitzero"`
@@ -80,8 +80,8 @@ func (c Cluster) URL() string {
 	return "https://127.0.0.1:" + strconv.Itoa(c.APIPort)
 }
 
-// RanBefore reports whether an earlier start created the cluster's state. An older cluster.json has no cluster ID, so
-// RanBefore also checks for the kubeconfig, which is written only after the state exists.
+// RanBefore reports whether an earlier start created the cluster's state, which is the case if c has an ID. Older
+// releases wrote no ID, so RanBefore also checks for the kubeconfig, which is written only after the state exists.
 func (c Cluster) RanBefore(l layout.Layout) bool {
 	if c.ID != "" {
 		return true

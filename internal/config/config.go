@@ -53,8 +53,8 @@ type Config struct {
 	Owner layout.Layout
 	// LocalhostPorts serves the ports of LoadBalancer Services on a server's loopback addresses.
 	LocalhostPorts bool
-	// Registries is the registries.yaml content from proa.yaml. A nil pointer keeps the previously generated file, and
-	// a pointer to nil removes it.
+	// Registries is the content to write to registries.yaml, taken from proa.yaml. If the pointer is nil, the
+	// previously generated file is kept. If it points to a nil slice, that file is removed.
 	Registries *[]byte
 	// Images lists the image names and archive paths that `proa up` preloads on the node.
 	Images []string
@@ -83,8 +83,8 @@ type CNI struct {
 	PluginDirs []string `json:"pluginDirs,omitempty"`
 }
 
-// Etcd specifies an external etcd cluster. Without endpoints, the previous setting applies, or else the embedded etcd.
-// Paths are absolute.
+// Etcd specifies an external etcd cluster. If Endpoints is empty, an existing cluster keeps its etcd and a new cluster
+// uses the embedded one. File paths are absolute.
 type Etcd struct {
 	Endpoints []string `json:"endpoints"`
 	CAFile    string   `json:"caFile,omitempty"`

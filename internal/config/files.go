@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// FileOrDefault returns the flag's value if set, the default path inData if that file exists, and "" otherwise.
+// FileOrDefault returns the flag's value if it is set. Otherwise it returns the given default path, or "" if no file
+// exists there.
 func FileOrDefault(flag, inData string) string {
 	if flag != "" {
 		return flag

@@ -18,7 +18,8 @@ import (
 // LoadCluster reads cluster.json and applies the requested flags to it. For a new cluster it creates the file, with
 // address ranges that do not overlap the ranges of the other clusters.
 func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
-	network, err := Network{}.with(want.Network) // used only if cluster.json does not exist yet
+	// Compute the network settings for a new cluster. An existing cluster starts from its saved settings instead.
+	network, err := Network{}.with(want.Network)
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -57,8 +58,8 @@ func (c Cluster) with(want Config) (Cluster, error) {
 		}
 	}
 	switch {
-	// Ignore --server on an existing server. Either it is rejoining, or its systemd service still passes the original
-	// join flags.
+	// Ignore --server if this host is already one of the cluster's servers. The flag is present when the host rejoins,
+	// or when its systemd unit still has the original join flags.
 	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0):
 	case want.Join.Server != "" && c.Server == "":
 		return Cluster{}, errors.New("the data directory already holds a cluster: choose another directory with --data-dir, or delete the cluster with `proa down --purge`")
@@ -93,7 +94,7 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 	before.Version = c.Version
 	err = c.Save(path)
 	if errors.Is(err, syscall.ENOSPC) && reflect.DeepEqual(c, before) {
-		err = nil // only the version changed; a later start records it
+		err = nil // tolerate a full disk if only the version changed; a later start saves it
 	}
 	return c, err
 }

@@ -40,8 +40,8 @@ func (r *Registry) String() string {
 // Type implements pflag.Value.
 func (r *Registry) Type() string { return "port" }
 
-// FirstPort returns the port to try first. By default, its offset from DefaultRegistryPort equals the API port's offset
-// from DefaultAPIPort. API ports are unique per cluster, so this avoids the registry ports of stopped clusters.
+// FirstPort returns the registry port to try first. The default follows the API port: 5000 for 6443, 5001 for 6444, and
+// so on. Each cluster has its own API port, so this avoids taking the registry port of a stopped cluster.
 func (r *Registry) FirstPort(apiPort int) int {
 	switch offset := apiPort - DefaultAPIPort; {
 	case r.Port != 0:

@@ -10,9 +10,9 @@ import (
 // builtIn is the value of --container-runtime-endpoint and --cni-conf-dir that selects the built-in runtime or network.
 const builtIn = "own"
 
-// RuntimeSocket returns the first non-empty endpoint, or "" for the built-in runtime. Callers pass the flag, the
-// configuration file's value and the previous endpoint, in that order. The previous endpoint is remembered because an
-// external runtime's pods would otherwise keep running alongside new pods in the built-in runtime.
+// RuntimeSocket returns the first non-empty CRI endpoint, or "" for the built-in runtime. Callers pass the flag, the
+// configuration file's value and the previous endpoint, in that order. Without the previous endpoint, omitting the flag
+// would switch to the built-in runtime while the old pods keep running in the external one.
 func RuntimeSocket(named ...string) string {
 	switch socket := cmp.Or(named...); {
 	case socket == builtIn:
@@ -27,8 +27,8 @@ func RuntimeSocket(named ...string) string {
 // pluginDirs are the default directories of CNI plugins; the second is Debian's.
 var pluginDirs = []string{"/opt/cni/bin", "/usr/lib/cni"}
 
-// ResolveCNI returns the CNI plugins to use: those that flags name, or those used at the last start. The choice is
-// remembered because new pods on the built-in network could not reach the pods that the plugins attached.
+// ResolveCNI returns the CNI configuration from the flags, falling back to that of the last start. Without the fallback,
+// omitting the flags would put new pods on the built-in network, where they could not reach the existing pods.
 func ResolveCNI(flags, before CNI, runtime string) (CNI, error) {
 	c := CNI{ConfDir: cmp.Or(flags.ConfDir, before.ConfDir), PluginDirs: before.PluginDirs}
 	if len(flags.PluginDirs) > 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/cri"
 )
 
-// PodNetwork attaches the container runtime's pods: to the built-in network, or by CNI plugins.
+// PodNetwork sets up pod networking for the container runtime, using either the built-in network or CNI plugins.
 type PodNetwork struct {
 	BuiltIn   *podnet.Network
 	Plugins   *cni.Network

@@ -74,7 +74,7 @@ func fill(t *testing.T, l layout.Layout) {
 }
 
 // Everything of a cluster comes back on another machine, and volumes with all that files have.
-func TestRestoreOnAnotherMachine(t *testing.T) {
+func TestRestoreOnAnotherHost(t *testing.T) {
 	from, to := testLayout(t), testLayout(t)
 	fill(t, from)
 	volume := filepath.Join(from.Storage(), "pv")
@@ -123,7 +123,7 @@ func TestRestoreOnAnotherMachine(t *testing.T) {
 }
 
 // A damaged backup changes nothing.
-func TestADamagedBackupIsRefused(t *testing.T) {
+func TestCorruptBackupIsRejected(t *testing.T) {
 	l := testLayout(t)
 	fill(t, l)
 	var whole bytes.Buffer
@@ -145,7 +145,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 }
 
 // A restore that is killed while it exchanges files is completed by whoever opens the folder next.
-func TestAnInterruptedRestoreGoesOn(t *testing.T) {
+func TestInterruptedRestoreResumes(t *testing.T) {
 	from := testLayout(t)
 	fill(t, from)
 	file := filepath.Join(t.TempDir(), "backup")
@@ -236,7 +236,7 @@ func TestRestoreKeepsWhatItReplaces(t *testing.T) {
 	}
 }
 
-func TestSnapshotsAreFew(t *testing.T) {
+func TestSnapshotRetention(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "snapshots")
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := Schedule{

@@ -12,14 +12,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Staging returns the directory in which a cluster's files are prepared for Install. While that directory exists, a
-// server refuses to create a new cluster in the data directory.
+// Staging returns the temporary directory in which a restored or copied cluster is assembled before Install. While it
+// exists, the server refuses to create an empty cluster in the data directory.
 func Staging(l layout.Layout) layout.Layout {
 	return layout.Layout{Data: filepath.Join(l.Data, stagingName)}
 }
 
-// Install moves the files in Staging into the data directory. After an interruption, either nothing has changed, or
-// Installing reports true until Resume completes the move.
+// Install moves the files from the staging directory into the data directory. If it is interrupted partway, the
+// Installing function reports true, and Resume must be called to complete the move.
 func Install(l layout.Layout) error {
 	_, err := install(l)
 	return err

@@ -27,7 +27,7 @@ type inode struct{ dev, ino uint64 }
 // disk.
 func (a *archive) tree(dir, name string) error {
 	target, err := filepath.EvalSymlinks(dir)
-	if errors.Is(err, fs.ErrNotExist) { // nothing to archive, as before the first volume is created
+	if errors.Is(err, fs.ErrNotExist) { // nothing to archive; for example, no volume has been created yet
 		return nil
 	}
 	if err != nil {

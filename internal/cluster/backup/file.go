@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxReserve is the disk space in bytes that a backup leaves free, capped at half of the initial free space. The reserve
-// keeps large volumes from filling a disk that etcd may share.
+// maxReserve is the disk space, in bytes, that a backup leaves free, so that it does not fill a disk that etcd may also
+// use. On a nearly full disk, the backup leaves half of the free space instead.
 const maxReserve = 1 << 30
 
 // WriteFile writes a backup to the file at path, reads it back to check it, and returns its

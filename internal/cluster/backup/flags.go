@@ -7,7 +7,8 @@ import (
 	"github.com/proa-project/proa/internal/config/settings"
 )
 
-// portableFlags are the saved flags that work on any host. The others name a host's files or addresses, or are secret.
+// portableFlags lists the saved flags that can be restored on any host. All other flags are secret or refer to
+// host-specific files or addresses.
 var portableFlags = []string{
 	"audit-log-maxage", "audit-log-maxbackup", "audit-log-maxsize", "controllers", "eviction-hard", "localhost-ports",
 	"max-pods", "node-labels", "register-with-taints", "registry", "snapshot-interval",

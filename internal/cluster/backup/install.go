@@ -15,17 +15,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// A restore writes its files to the directory stagingName. Once they are complete and synced, it is renamed to
-// readyName, and its files are swapped with the old ones. Any process that finds readyName resumes the swap, so a
-// restore is atomic.
+// These directories make a restore atomic. The files are written to the staging directory and synced. The directory is
+// then renamed to "restore.ready", and its files are swapped with the old ones. If the swap is interrupted, the next
+// process that finds "restore.ready" completes it.
 const (
 	stagingName = "restore" + unfinished
 	readyName   = "restore.ready"
 )
 
-// Resume completes a restore that was interrupted while swapping files, or cleans up after one that was interrupted
-// earlier. It must be called before anything else uses the data directory. If the interrupted restore was into a
-// directory without a cluster, Resume returns an error, because a server would create an empty cluster there.
+// Resume recovers from an interrupted restore, and must be called before anything else uses the data directory. If the
+// restore had begun to swap files, Resume completes the swap. Otherwise it deletes the staged files. If that would
+// leave no cluster, it returns an error instead, so that the server does not create an empty cluster.
 func Resume(l layout.Layout) error {
 	if err := resumeExchange(l); err != nil {
 		return err
@@ -115,7 +115,7 @@ func checkDisks(l layout.Layout, staging string) error {
 			return err
 		}
 		if len(mounts) > 0 {
-			return fmt.Errorf("%s is a mount point and cannot be replaced: unmount it, restore, copy the new directory to the disk, and mount it again", mounts[0].Mountpoint)
+			return fmt.Errorf("%s is a mount point and cannot be replaced: unmount the disk, repeat the restore, copy the restored directory to the disk, and mount the disk again", mounts[0].Mountpoint)
 		}
 	}
 	return nil

@@ -36,7 +36,7 @@ func Extract(r io.Reader, dir string) (Info, error) {
 	x := extractor{root: root}
 	info, err := readAll(r, func(info Info) error {
 		if info.VolumesOnly {
-			return fmt.Errorf("it has only the volumes of node %s: add --volumes", info.Node)
+			return fmt.Errorf("the backup has only the volumes of node %s: add --volumes", info.Node)
 		}
 		return nil
 	}, func(header *tar.Header, content io.Reader) error {

@@ -113,7 +113,7 @@ func fits(info Info, l layout.Layout) error {
 	var have struct{ ID string }
 	data, err := os.ReadFile(l.Cluster())
 	if err != nil || json.Unmarshal(data, &have) != nil || have.ID == "" || info.VolumesOnly && info.Cluster == "" || have.ID == info.Cluster {
-		return nil // no conflict: the IDs match, or one is unknown (agents have none)
+		return nil // no conflict: the cluster IDs match, or one of them is unknown, as on an agent
 	}
 	return fmt.Errorf("%s holds another cluster: choose another directory with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
 }
@@ -135,8 +135,8 @@ func removeUnwanted(l layout.Layout, staging string) error {
 	return nil
 }
 
-// wanted reports whether a settings-only restore replaces path. It always replaces cluster.json and the keys, and the
-// user's configuration files only if they are missing or empty.
+// wanted reports whether a settings-only restore should write path. cluster.json and the keys are always restored. The
+// user's configuration files are restored only if they are missing or empty.
 func wanted(path string) bool {
 	if slices.Contains([]string{"cluster.json", "pki"}, filepath.Base(path)) {
 		return true

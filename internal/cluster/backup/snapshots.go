@@ -15,8 +15,7 @@ import (
 const (
 	// Interval is the default time between two scheduled snapshots.
 	Interval = 6 * time.Hour
-	// Retention keeps the keepRecent latest snapshots and, of the older snapshots, the last of each day for keepDays
-	// days.
+	// The retention policy keeps the 4 newest snapshots, plus one older snapshot per day (the day's last) for 5 days.
 	keepRecent, keepDays = 4, 5
 
 	extension  = ".tar.zst"

@@ -37,9 +37,9 @@ func WriteVolumes(ctx context.Context, w io.Writer, l layout.Layout, info Info) 
 	})
 }
 
-// Merge copies the backup in base to w, adds the volumes of other nodes, and returns the volume names by node. fetch
-// returns the archive that WriteVolumes wrote on a node. That archive is untrusted, so entries outside its volume
-// directory are rejected.
+// Merge copies the base backup to w, appends the volumes of the given nodes, and returns the volume names by node. The
+// fetch callback returns a node's volume archive (see WriteVolumes). These archives are untrusted, so entries outside
+// their volume directory are rejected.
 func Merge(ctx context.Context, w io.Writer, base io.Reader, nodes []string, fetch func(node string) (io.ReadCloser, error)) (map[string][]string, error) {
 	held := map[string][]string{}
 	return held, writeArchive(ctx, w, func(a *archive) error {
@@ -67,7 +67,7 @@ func (a *archive) addNode(node string, fetch func(string) (io.ReadCloser, error)
 	defer r.Close()
 	dir := path.Join(nodesName, node, volumesName)
 	_, err = read(r, func(header *tar.Header, content io.Reader) error {
-		// This also rejects PAX global headers, whose path cannot be rewritten.
+		// Reject unsupported entry types. These include PAX global headers, whose path cannot be rewritten.
 		if !slices.Contains(fileTypes, header.Typeflag) {
 			return fmt.Errorf("%w: file of unknown type %q", ErrCorrupt, header.Typeflag)
 		}
@@ -111,7 +111,8 @@ func move(header *tar.Header, from, to string) bool {
 	return true
 }
 
-// readVolumes passes the files of one node's volumes to the callback, with their paths moved below the given directory.
+// readVolumes reads a backup and passes each file of one node's volumes to the "each" callback. The file paths are
+// rewritten to be under the directory "to".
 func readVolumes(r io.Reader, node, to string, begin func(Info) error, each func(*tar.Header, io.Reader) error) (Info, error) {
 	var dir string
 	return readAll(r, func(info Info) (err error) {
@@ -140,7 +141,7 @@ func (i Info) volumesDir(node string) (string, error) {
 	return "", fmt.Errorf("the backup has no volumes of node %s, only those of %s", node, strings.Join(append([]string{i.Node}, i.Nodes...), ", "))
 }
 
-// Export writes one node's volumes from a backup to w, as WriteVolumes does.
+// Export reads a backup from r, and writes a new backup to w that contains only the given node's volumes.
 func Export(ctx context.Context, w io.Writer, r io.Reader, node string) error {
 	return writeArchive(ctx, w, func(a *archive) error {
 		_, err := readVolumes(r, node, volumesName, func(info Info) error {

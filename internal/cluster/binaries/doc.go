@@ -1,4 +1,4 @@
-// Package binaries locates proa-keeper and pause. A release embeds them (build tag release, see
-// hack/static.sh); a development build finds them next to its executable. `go install` builds neither, because they
-// need cgo and a build tag, so such a binary builds them from its own source on first use.
+// Package binaries locates the proa-keeper and pause binaries. A release embeds them (build tag release, see
+// hack/static.sh). A development build finds them next to its executable. If proa was installed with `go install`, it
+// builds them from source on first use, because they need cgo and a build tag.
 package binaries

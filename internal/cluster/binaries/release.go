@@ -31,5 +31,5 @@ func GatewayAPI() ([]byte, error) { return payload.ReadFile("payload/gateway-api
 // Check always succeeds, because a release embeds the binaries that proa needs to run pods.
 func Check() error { return nil }
 
-// Prepare has nothing to build in a release.
+// Prepare does nothing, because a release embeds prebuilt binaries.
 func Prepare(context.Context, io.Writer) error { return nil }

@@ -63,8 +63,9 @@ func (b builder) as(uid int) (builder, error) {
 	return b, err
 }
 
-// moduleRoot derives the module's directory from the path that the compiler recorded for a file of this package. With
-// -trimpath that path is relative to the module cache. For a checkout built with -trimpath, the result is "".
+// moduleRoot returns the module's source directory, given the compile-time path of a file in this package. With
+// -trimpath, the path is resolved against the module cache. It returns "" for a local checkout built with -trimpath,
+// whose location is not recorded.
 func moduleRoot(file, cache string) string {
 	root, ok := strings.CutSuffix(filepath.Dir(file), "/internal/cluster/binaries")
 	switch {

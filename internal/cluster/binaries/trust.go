@@ -21,8 +21,8 @@ type trusted []int
 // overflowUID is the apparent owner of files whose owner is not mapped into this user namespace.
 const overflowUID = 65534
 
-// trustedUsers returns root, the owner of this executable, and the calling user. Source paths must be checked against
-// these users, because a path that was recorded at compile time may have a different owner by now.
+// trustedUsers returns the users who may own the source that proa builds: root, the owner of this executable, and the
+// calling user. The source path was recorded at compile time, so another user may have taken it over since.
 func trustedUsers() trusted {
 	users := trusted{0, os.Geteuid()}
 	if owner, ok := ownerOf("/proc/self/exe"); ok {
@@ -91,8 +91,8 @@ func linkTarget(link string) (string, error) {
 	return filepath.Join(dir, target), err
 }
 
-// ownsGroup reports whether gid is the private group of a trusted user. Systems with user private groups use the umask
-// 002, so their files are usually group-writable.
+// ownsGroup reports whether gid is the private group of a trusted user. Write access for such a group is harmless, and
+// is common because systems with user private groups use the umask 002.
 func (t trusted) ownsGroup(gid uint32) bool {
 	group, err := account.GroupByID(strconv.Itoa(int(gid)))
 	return err == nil && slices.ContainsFunc(t, func(uid int) bool {

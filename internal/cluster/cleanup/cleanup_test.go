@@ -58,7 +58,7 @@ func mounted(dir string) bool {
 	return len(found) > 0
 }
 
-func TestPurgeRemovesOnlyClusterFolders(t *testing.T) {
+func TestPurgeRemovesOnlyClusterDirectories(t *testing.T) {
 	l, err := layout.For(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -20,15 +20,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// unmountData unmounts the mounts of the node and its pods in the data directory: everything inside the directories of
-// pods, CSI drivers and volumes. It leaves other mounts alone, because they belong to the user, and does nothing if
-// proa never used the directory.
+// unmountData unmounts everything under the pod, CSI driver and volume directories of a data directory. Other mounts
+// belong to the user and are left alone. It does nothing if proa never used the data directory.
 func unmountData(l layout.Layout) error {
 	foreign, err := l.ForeignFiles()
 	if err != nil || !l.Used() {
 		return err
 	}
-	// Release the standard kubelet directories first, which also unmounts the mounts propagated to /var/lib/kubelet.
+	// First undo this cluster's mounts at the standard kubelet paths. That also removes the mounts that have propagated
+	// to /var/lib/kubelet.
 	errs := []error{host.Dirs(l).Remove(), unmountBelow(l.Pods(), 1), unmountBelow(l.Plugins(), 1)}
 	if !slices.Contains(foreign, filepath.Base(l.Storage())) {
 		entries, _ := os.ReadDir(l.Storage()) // the directory does not exist until the first volume is created
@@ -41,8 +41,8 @@ func unmountData(l layout.Layout) error {
 	return errors.Join(errs...)
 }
 
-// CheckPurge returns an error if the data directory has unknown files and no marker file, and so does not belong to a
-// cluster.
+// CheckPurge returns an error if the directory does not look like a proa data directory: it contains unknown files and
+// lacks proa's marker file.
 func CheckPurge(l layout.Layout) error {
 	unknown, err := l.UnknownFiles()
 	if _, markerErr := os.Stat(l.Marker()); markerErr == nil || len(unknown) == 0 {
@@ -107,10 +107,13 @@ func ownPaths(l layout.Layout) (paths []string, err error) {
 	return paths, err
 }
 
-// withoutMounts adjusts the paths to delete for disks that the user has mounted on them. A disk at a directory that
-// only proa writes to is emptied. On a disk at the storage directory, only the volumes are deleted. Other disks are
-// skipped. A mount nested below a path to delete is an error, because it may expose a host directory or a remote
-// volume.
+// withoutMounts returns the paths to delete, taking the user's mounts into account. If a path is a mount point:
+//
+//   - a directory that only proa writes to is emptied;
+//   - in the storage directory, only the volumes are deleted;
+//   - any other directory is skipped.
+//
+// A mount nested below a path to delete is an error, because it may expose a host directory or a remote volume.
 func withoutMounts(l layout.Layout, paths []string, mounted []*mountinfo.Info) (remove []string, err error) {
 	for _, path := range paths {
 		isMount := slices.ContainsFunc(mounted, func(m *mountinfo.Info) bool { return m.Mountpoint == path })
@@ -145,7 +148,8 @@ func RemoveEmpty(dir string) error {
 		return err
 	}
 	if ephemeral {
-		if err := unix.Unmount(dir, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil { // lazy, because the open cluster lock keeps the mount busy
+		// Unmount lazily, because the open descriptor of the cluster's lock keeps the mount busy.
+		if err := unix.Unmount(dir, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("unmount %s: %w", dir, err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
-// unmountBelow unmounts everything at least depth levels below dir, in reverse mount order. The unmounts do not
-// propagate to the host mounts that these were bound from.
+// unmountBelow unmounts, newest first, all mounts that are at least the given number of levels below dir. Unmounting a
+// bind mount does not propagate to its source on the host.
 func unmountBelow(dir string, depth int) error {
 	points, err := mountsBelow(dir, depth)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// AsCaller connects to a cluster on this host with its context in the caller's kubeconfig files, for a user who may not
-// open the control socket. It prefers the current context, and never uses another cluster's context.
+// AsCaller connects to a cluster on this host using the caller's kubeconfig files. It is for users who lack permission
+// to open the control socket. It considers only this cluster's contexts, and prefers the current one.
 func AsCaller(files []string, l layout.Layout) (*Cluster, error) {
 	// Any user can stat the control socket, so a missing socket means that the server is not running.
 	if datadir.NeedsRoot(l) && !fspath.Exists(l.Control()) {

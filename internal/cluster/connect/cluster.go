@@ -33,8 +33,8 @@ type Cluster struct {
 	LocalNode   *control.Client // client of this host's control socket; nil if connected only by kubeconfig
 }
 
-// Local connects through the process that runs on this host. If this host is a server whose process is not running,
-// another server of the cluster is used.
+// Local connects to the cluster through this host's proa process. If this host is a server that is stopped, Local fails
+// over to another server.
 func Local(ctx context.Context, l layout.Layout) (*Cluster, error) {
 	local := control.Dial(l.Control())
 	status, err := local.Status(ctx)
@@ -118,7 +118,8 @@ type nodeProxy struct {
 // maxErrorBytes is how much of an error response is read.
 const maxErrorBytes = 64 << 10
 
-// RoundTrip returns the API server's rejections as errors, so that they are not mistaken for the node's responses.
+// RoundTrip sends req to the node through the API server's proxy. If the API server itself rejects the request,
+// RoundTrip returns an error, so that the rejection is not mistaken for the node's response.
 func (p nodeProxy) RoundTrip(req *http.Request) (*http.Response, error) {
 	to := p.base.JoinPath(req.URL.Path)
 	to.RawQuery = req.URL.RawQuery
@@ -137,7 +138,7 @@ func (p nodeProxy) RoundTrip(req *http.Request) (*http.Response, error) {
 	case json.Unmarshal(body, &status) == nil && status.Kind == "Status":
 		return nil, &apierrors.StatusError{ErrStatus: status}
 	case resp.StatusCode == http.StatusNotFound:
-		return nil, errors.New("not supported: it runs an older release or an external container runtime")
+		return nil, errors.New("not supported: the node runs an older release or an external container runtime")
 	case !json.Valid(body):
 		return nil, fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(body))
 	}

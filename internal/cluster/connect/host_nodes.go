@@ -12,8 +12,8 @@ import (
 
 const controlPlaneLabel, localNodeLabel = "node-role.kubernetes.io/control-plane", "proa.dev/local-node"
 
-// HostNodes returns the node of the server on this host, or the cluster's only node, followed by the additional nodes
-// on this host.
+// HostNodes returns the names of the nodes on this host, starting with the server's node. If the cluster has only one
+// node, it returns that node.
 func (a *Cluster) HostNodes(ctx context.Context) ([]string, error) {
 	if err := a.RequireAPI(); err != nil {
 		return nil, err

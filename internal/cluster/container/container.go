@@ -15,7 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Env names an environment variable that the image sets. If it is unset, Prepare fails, to avoid changing a host's mounts.
+// Env is an environment variable that proa's container image sets. Prepare requires it, so that running Prepare outside
+// a container cannot change the host's mounts.
 const Env = "PROA_CONTAINER"
 
 // stoppingFile exists from the moment the container is asked to stop until its next start.

@@ -26,7 +26,7 @@ type Init struct {
 	Crashed func() bool
 	Log     io.Writer
 
-	stoppingFile string // overrides the constant stoppingFile in tests
+	stoppingFile string // path of the file that signals a shutdown; set only in tests
 }
 
 // Run runs the server until ctx is canceled, and then stops the cluster. If the server fails with an error, such as an
@@ -50,15 +50,17 @@ func (i Init) Run(ctx context.Context) error {
 			cancel()
 		case status.ExitStatus() != 0:
 			return process.ExitCode(status.ExitStatus())
-		default: // clean exit: a command in the container stopped the server and may start another, so keep running
+		default:
+			// The server exited cleanly, so a command in the container stopped it. Keep the container running, because
+			// that command may start a new server.
 			reapUntil(ctx, exited, noProcess)
 		}
 	}
 	return i.shutDown(exited, noProcess)
 }
 
-// shutDown lets the server give its pods their grace periods, and then runs the Down command. The only time limit is
-// the container engine's stop timeout.
+// shutDown stops the server, which terminates its pods gracefully, and then runs the i.Down command. The only time
+// limit is the container engine's stop timeout.
 func (i Init) shutDown(exited <-chan os.Signal, server int) error {
 	if err := os.WriteFile(cmp.Or(i.stoppingFile, stoppingFile), nil, 0o644); err != nil {
 		fmt.Fprintf(i.Log, "Pods do not get their grace periods: %v\n", err)

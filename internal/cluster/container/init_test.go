@@ -60,7 +60,7 @@ func TestCrashedServerIsRestarted(t *testing.T) {
 	}
 }
 
-func TestFailedStartEndsTheContainer(t *testing.T) {
+func TestFailedStartStopsTheContainer(t *testing.T) {
 	got, err := supervise(t, "echo failed >>trace; exit 3", "never", false)
 	if !errors.Is(err, process.ExitCode(3)) || got != "failed\n" {
 		t.Errorf("trace %q, error %v", got, err)

@@ -46,7 +46,7 @@ func (c *Client) SyncCredentials(ctx context.Context) error {
 	return err
 }
 
-// Keys sends a request about the key rotation, and decodes the response into status.
+// Keys sends the named key rotation request to the server, and decodes the JSON response into status.
 func (c *Client) Keys(ctx context.Context, request string, status any) error {
 	response, err := c.postAccess(ctx, "/keys/"+request)
 	if err != nil {

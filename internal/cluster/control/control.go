@@ -10,7 +10,7 @@
 //	GET  /refusals  [Rejection] of ?namespace=&name=
 //	GET  /debug/pprof/…  Go's profiles, see HandleProfiles
 //
-// The node's HTTPS server has /status, /why and /refusals too, for commands on other hosts.
+// The node's HTTPS server also serves /status, /why and /refusals, so that proa commands on other hosts can use them.
 package control
 
 import (
@@ -58,7 +58,7 @@ type Status struct {
 	RegistryProblem string `json:"registryProblem,omitempty"` // why the registry failed to start
 
 	Localhost []Forward `json:"localhost,omitempty"` // the ports of LoadBalancer Services
-	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // set in safe mode, which Problem also reports
+	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // nil unless in safe mode; Problem then mentions it too
 	// NotOnLocalhost maps a Service (namespace/name) to the reason why one of its ports is not served on localhost.
 	NotOnLocalhost map[string]string `json:"notOnLocalhost,omitempty"`
 }
@@ -104,7 +104,7 @@ func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func()
 	}
 	HandleStatus(mux, status)
 	mux.HandleFunc("POST /stop", func(w http.ResponseWriter, _ *http.Request) {
-		// Send the response before stop closes the connection.
+		// Flush the response first, because stopping the server closes the connection.
 		w.Header().Set("Content-Length", "0")
 		w.WriteHeader(http.StatusAccepted)
 		_ = http.NewResponseController(w).Flush()
@@ -122,7 +122,7 @@ func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func()
 // Client is a client of one server's control API.
 type Client struct {
 	http   *http.Client
-	remote bool // if set, connection errors are not converted to ErrNotRunning
+	remote bool // the node is remote, so a connection error does not imply ErrNotRunning
 }
 
 // Dial returns a client that opens a new connection for each request.

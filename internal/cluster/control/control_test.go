@@ -15,7 +15,7 @@ import (
 )
 
 // A server that is killed while it is asked is not running any more.
-func TestAServerThatDiesWhileItIsAsked(t *testing.T) {
+func TestServerExitsDuringRequest(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -81,7 +81,7 @@ func TestStatusAndStop(t *testing.T) {
 }
 
 // A server that is killed while it is asked does not run.
-func TestKilledWhileAsked(t *testing.T) {
+func TestServerKilledDuringRequest(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {

@@ -50,7 +50,7 @@ type Probe struct {
 	At        time.Time `json:"at,omitzero"`
 }
 
-// Entry is a decision of the node agent.
+// Entry records one decision that the node agent made about a pod, and the reason for it.
 type Entry struct {
 	At      time.Time `json:"at"`
 	Phase   string    `json:"phase"`

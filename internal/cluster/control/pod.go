@@ -15,7 +15,7 @@ func HandlePod(mux *http.ServeMux, find func(ctx context.Context, namespace, nam
 	handlePodQuery(mux, "/pod", find)
 }
 
-// Pod returns a pod of the node with its newest status; nil if there is none.
+// Pod returns the named pod with its latest status, or nil if the pod is not on this node.
 func (c *Client) Pod(ctx context.Context, namespace, name string) (*v1.Pod, error) {
 	return queryPod[*v1.Pod](ctx, c, "/pod", namespace, name)
 }

@@ -34,7 +34,7 @@ func (c *Client) CheckRange(ctx context.Context, cidr netip.Prefix) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusNotFound {
-		return errors.New("it runs an older release: run `proa restart` there after the upgrade")
+		return errors.New("the node runs an older release: run `proa restart` there after the upgrade")
 	}
 	var result networkProblem
 	if err := json.NewDecoder(resp.Body).Decode(&result); err != nil {

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// HandleVolumes adds POST /volumes to mux. The write callback produces an archive of the node's volumes, which is
-// incomplete after an error. The method is POST so that permission to read nodes/proxy does not grant access to volume
-// data.
+// HandleVolumes adds POST /volumes to mux. The write callback streams an archive of the node's volumes; if it fails,
+// the client receives a truncated archive. The method is POST so that read-only RBAC access to nodes/proxy does not
+// expose volume data.
 func HandleVolumes(mux *http.ServeMux, write func(context.Context, io.Writer) error) {
 	mux.HandleFunc("POST /volumes", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/zstd")

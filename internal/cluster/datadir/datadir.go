@@ -49,7 +49,8 @@ func IsDefault(data string) bool {
 	return err == nil && data == l.Data
 }
 
-// Flag returns the flag that selects a data directory in a suggested command; empty for the default one.
+// Flag returns the flag that selects the cluster in dataDir, such as " --name dev", for commands suggested in messages.
+// It returns "" if no flag is needed.
 func Flag(dataDir string) string {
 	switch name := NameOf(dataDir); {
 	case name == "":

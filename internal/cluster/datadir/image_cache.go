@@ -9,9 +9,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// ImageCache returns the image cache of this process's user. The default is next to the default data directory, and not
-// in /var/cache or ~/.cache, where cleanup tools could delete layers that running containers use. When proa itself runs
-// in a container, there is no default cache, because only the data directory persists.
+// ImageCache returns the location of the current user's image cache. By default, it is next to the default data
+// directory. (In /var/cache or ~/.cache, cleanup tools could delete layers that are in use.) There is no default when
+// proa runs in a container, because only the data directory persists there.
 func ImageCache() layercache.Setting {
 	s := layercache.Setting{Selected: os.Getenv(layercache.Env)}
 	if os.Getenv(container.Env) == "" {

@@ -1,11 +1,12 @@
-// Package enclave gives a data directory network, UTS and mount namespaces that are attached to the host, so that a node
-// or a whole cluster can run there as if on another host.
+// Package enclave creates dedicated network, UTS and mount namespaces in which a node or a whole cluster can run as if
+// on another host. The namespaces belong to one data directory, and a veth pair connects them to the host.
 //
 //	host ── p<id> 198.19.7.1/30 ──veth── eth0 198.19.7.2/30 ── enclave
 //
 // Such a set of namespaces is called an enclave. Its outbound traffic goes through NAT on the host. Only the host and
 // the enclaves of the same group can open connections to it. It has IPv4 only.
 //
-// The namespaces are bind-mounted in the run directory, so they outlive every process until Remove or a reboot. Mounts
-// propagate from the host into the enclave, but not back. The kubelet's well-known directories are private to it.
+// The namespaces are bind-mounted in the run directory, so they exist until Remove or a reboot, even without processes.
+// Mounts propagate from the host into the namespaces, but not back. Standard kubelet directories, such as
+// /var/lib/kubelet, are not shared with the host.
 package enclave

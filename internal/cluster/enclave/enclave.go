@@ -61,12 +61,12 @@ func (e *Enclave) save() error {
 // Gateway returns the host's address on the link to the enclave.
 func (e *Enclave) Gateway() netip.Addr { return e.Subnet.Addr().Next() }
 
-// Addr returns the enclave's address. It is derived from the data directory's path, so it changes only if the host has
-// started to use it for something else.
+// Addr returns the IP address of the enclave's end of the veth. The address is derived from the data directory's path,
+// so it is stable unless it comes to conflict with another network on the host.
 func (e *Enclave) Addr() netip.Addr { return e.Gateway().Next() }
 
-// Ensure creates the enclave's namespaces, veth link and firewall rules, or whichever of them are missing. It must be
-// called on the host.
+// Ensure creates the enclave's namespaces, veth link and firewall rules if they are missing. It must be called from the
+// host's namespaces.
 func Ensure(c Config) (*Enclave, error) {
 	unlock, err := filelock.Dir(c.Layout.Run)
 	if err != nil {

@@ -122,7 +122,7 @@ func neighbor(t *testing.T) *Enclave {
 	return e
 }
 
-func TestOnlyTheHostAndTheGroupGetIn(t *testing.T) {
+func TestOnlyHostAndSameGroupCanConnect(t *testing.T) {
 	e, sibling, stranger := create(t, "a"), create(t, "a"), create(t, "b")
 	addr := e.serveSource(t, e.Addr().String())
 	wantSource(t, &net.Dialer{}, addr, e.Gateway().String())

@@ -2,7 +2,7 @@ package enclave
 
 import "golang.org/x/sys/unix"
 
-// HostSocket creates an unbound socket in the host's network namespace. For AF_NETLINK, the protocol is sock_diag(7).
+// HostSocket creates an unbound socket in the host's network namespace. Netlink sockets use NETLINK_SOCK_DIAG.
 func (e *Enclave) HostSocket(domain, typ int) (fd int, err error) {
 	protocol := 0
 	if domain == unix.AF_NETLINK {

@@ -11,15 +11,16 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// coverKubeletDirs hides the host's /var/lib/kubelet and pod logs in the calling thread's mount namespace, so that the
-// DaemonSets of a node in the enclave use that node's directories instead. It does nothing unless all the directories
-// exist on the host, because creating them as mount points would leave directories behind on the host.
+// coverKubeletDirs mounts over /var/lib/kubelet and the pod log directories in the calling thread's mount namespace.
+// DaemonSets that use these paths then see their own node's files instead of the host's. If the host lacks any of the
+// directories, it does nothing, to avoid creating mount points on the host.
 func (e *Enclave) coverKubeletDirs() error {
 	entries, err := os.ReadDir(hostdirs.Kubelet)
 	if err != nil || !fspath.Exists(hostdirs.PodLogs) || !fspath.Exists(hostdirs.ContainerLogs) {
 		return nil
 	}
-	for _, entry := range entries { // unmount first, since hidden mounts would stay in the mount table
+	// Unmount the existing mounts before covering the directory, or they would remain in the mount table.
+	for _, entry := range entries {
 		_ = unix.Unmount(filepath.Join(hostdirs.Kubelet, entry.Name()), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // fails for entries that are not mount points
 	}
 	if err := unix.Mount("tmpfs", hostdirs.Kubelet, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {

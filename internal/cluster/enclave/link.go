@@ -24,8 +24,8 @@ const (
 	rulePriority = 98
 )
 
-// link returns the name of the host's end of the veth. Package packetfilter configures firewalld for links with this
-// name prefix.
+// link returns the name of the host's end of the veth. The name has the same prefix as pod interfaces, so that the
+// firewalld configuration from package packetfilter applies to it too.
 func (e *Enclave) link() string { return nft.PodLinkPrefix(e.layout.ID) + e.layout.ID }
 
 // linkGroup returns the device group of the host's end of the veth. Firewall rules use it to match enclaves of the same

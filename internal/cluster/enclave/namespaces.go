@@ -121,9 +121,9 @@ func mountPrivateDir(dir string) error {
 
 // createNamespace calls create on a new thread, and mounts that thread's namespace of the given kind at path.
 //
-// The kernel bind-mounts a mount namespace only if its ID is higher than that of the caller's mount namespace. Linux
-// 6.18 allocates those IDs from per-CPU ranges, so a newer namespace can get a lower ID. The mount then fails with
-// EINVAL, and createNamespace retries on each CPU.
+// createNamespace retries on each CPU if the mount fails with EINVAL. The kernel only bind-mounts a mount namespace
+// whose ID is higher than that of the caller's mount namespace. Linux 6.18 allocates these IDs from per-CPU ranges, so
+// on some CPUs the new namespace gets a lower ID.
 func createNamespace(path, kind string, create func() error) error {
 	if err := os.WriteFile(path, nil, 0o400); err != nil {
 		return err

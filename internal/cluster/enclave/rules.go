@@ -30,7 +30,7 @@ func (e *Enclave) installRules(hostNetwork int, log *slog.Logger) (*packetfilter
 //	forward      only replies and packets from enclaves of the same group are forwarded to the enclave
 //	postrouting  outbound packets are masqueraded, unless they go to an enclave of the same group
 //
-// The chains also mark the packets that other firewalls must accept.
+// The nftables chains also set a mark on allowed packets, so that the host's other firewalls accept them.
 func (e *Enclave) rules() *nft.Change {
 	f, own := nft.IPv4, netip.PrefixFrom(e.Addr(), 32)
 	from, to := nft.FromLinks(e.link()), nft.ToLink(e.link())

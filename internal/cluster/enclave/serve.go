@@ -18,7 +18,7 @@ const (
 	resolvConf = "/etc/resolv.conf"
 	// resolvConfPeriod is the interval at which resolv.conf is checked for new loopback resolvers.
 	resolvConfPeriod = 30 * time.Second
-	// queryTimeout is how long a stub resolver waits for a response (resolv.conf(5)).
+	// queryTimeout is the idle timeout for relayed DNS queries. It matches the default timeout in resolv.conf(5).
 	queryTimeout = 5 * time.Second
 )
 

@@ -18,8 +18,8 @@ import (
 const subnetBits = 30
 
 // blocks are the ranges from which the veth's subnet is chosen, in order of preference. The first is reserved for
-// benchmarks (RFC 2544), so it hides no real network. The others are private ranges that neither Docker nor new
-// clusters prefer.
+// benchmarks (RFC 2544), so it conflicts with no real network. The others are private ranges that Docker and proa
+// clusters are unlikely to use.
 var blocks = []netip.Prefix{
 	netip.MustParsePrefix("198.19.0.0/17"),
 	netip.MustParsePrefix("10.254.0.0/16"),
@@ -45,8 +45,8 @@ func chooseSubnet(id string, used []netip.Prefix) (netip.Prefix, error) {
 
 var errNoSubnet = errors.New("no free subnet for a network namespace: all candidate ranges overlap routes of the host")
 
-// routedRanges returns the destinations in all IPv4 routing tables, which include the addresses of links that are down.
-// It omits default routes, and routes wider than /8, with which VPNs override the default route.
+// routedRanges returns the destinations in all IPv4 routing tables. This also covers the addresses of links that are
+// down. It omits prefixes shorter than /8: default routes, and VPN catch-all routes such as 0.0.0.0/1.
 func routedRanges() (ranges []netip.Prefix, err error) {
 	routes, err := netdump.Consistent(func() ([]netlink.Route, error) {
 		return netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)

@@ -14,8 +14,8 @@ import (
 // defaultKubeletPort is the kubelet's port, which some clients use without looking at the node object.
 const defaultKubeletPort = 10250
 
-// ListenKubelet opens the port of the node's HTTPS server. Unless a port is configured, it takes the first free one of:
-// the port saved in c, the standard port 10250 if primary is true, or any port.
+// ListenKubelet opens the listener of the node's HTTPS server. If no port is configured, it tries the port saved in c,
+// then the standard port 10250 (only for the host's primary cluster), then any free port.
 func ListenKubelet(l layout.Layout, c *config.Cluster, configured int, primary bool, log *slog.Logger) (net.Listener, error) {
 	listener, err := listenFirst(kubeletPorts(configured, c.KubeletPort, primary)...)
 	if err != nil {

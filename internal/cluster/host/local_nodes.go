@@ -19,7 +19,7 @@ func LocalNode(l layout.Layout, name string) (layout.Layout, error) {
 		return layout.Layout{}, err
 	}
 	if slices.Contains(foreign, nodesDir) {
-		return layout.Layout{}, fmt.Errorf("%s existed before the cluster, so it cannot hold local nodes", filepath.Join(l.Data, nodesDir))
+		return layout.Layout{}, fmt.Errorf("%s was not created by proa, so it cannot be used for the data of local nodes", filepath.Join(l.Data, nodesDir))
 	}
 	return layout.For(filepath.Join(l.Data, nodesDir, name))
 }

@@ -22,9 +22,9 @@ const lockTimeout = 30 * time.Second
 // Lock takes the cluster's lock, so that only one process works on its data. The kernel releases
 // the lock when the process exits.
 //
-// Lock locks the "node" subdirectory of the data directory, which needs neither /run nor free disk space. It cannot use
-// the data directory itself, which package rootless locks. It also locks a file in the run directory, because older
-// releases lock only that file. Either lock is skipped if its directory does not exist.
+// The lock is taken on the "node" subdirectory, so it works without /run and on a full disk. (Package rootless already
+// locks the data directory itself.) For compatibility with older releases, a file in the run directory is locked too.
+// Each lock is skipped if its directory does not exist.
 func Lock(ctx context.Context, l layout.Layout) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()

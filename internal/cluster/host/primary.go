@@ -28,16 +28,18 @@ func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
 	return other == ""
 }
 
-// primaryCluster is the name of the files that record the data directory of the host's primary cluster. That is the
-// first cluster, which provides what other software expects of a kubelet host: port 10250, the default static pod path,
-// /var/lib/kubelet and /var/log/pods. The file in the primary's run directory announces it to the other clusters. The
-// file in every data directory preserves the choice across reboots.
+// primaryCluster is the name of a file that holds the data directory path of the host's primary cluster. The first
+// cluster on a host is primary: it owns port 10250, the default static pod path, /var/lib/kubelet and /var/log/pods.
+//
+// The primary cluster writes the file to its run directory, where other clusters find it. Every cluster also keeps a
+// copy in its data directory, so that the choice survives a reboot.
 const primaryCluster = "primary-cluster"
 
-// claimPrimary makes this the host's primary cluster, which owns the standard kubelet port and directories. If another
-// cluster is already primary, it returns that cluster's data directory. A cluster stays primary until it is removed.
-// The parameter "usual" is the default data directory, whose claim counts even while that cluster is down. After an
+// claimPrimary tries to make l the host's primary cluster, which owns the standard kubelet port and directories until
+// it is deleted. If another cluster is already primary, claimPrimary returns that cluster's data directory. After an
 // error, two clusters may both act as primary.
+//
+// The second argument is the default cluster's data directory. It is checked even while that cluster is stopped.
 func claimPrimary(l layout.Layout, usual string) (other string, err error) {
 	unlock, err := filelock.Dir(filepath.Dir(l.Run))
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 // privateRanges are the addresses that nodes usually have, and those of cloud metadata services.
 var privateRanges = []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"}
 
-// SetUpProxy returns the source of the proxy setting for image pulls, and exports the current setting for all other
-// requests of this process. It must run before the first HTTP request, because Go reads the proxy variables only once.
+// SetUpProxy sets this process's HTTP proxy environment variables, and returns a Source from which image pulls read the
+// latest proxy settings. It must run before the first HTTP request, because Go reads the variables only once.
 //
-// A proxy cannot reach Services and pods, so they bypass it. Requests other than pulls also bypass it for private
-// addresses and the known servers, because etcd and the API clients would otherwise send traffic between nodes through it.
+// Services and pods are added to NO_PROXY, because a proxy cannot reach them. Private addresses and the cluster's
+// servers are added too, to keep etcd and API traffic off the proxy, but these entries do not apply to image pulls.
 func SetUpProxy(c config.Config, cluster config.Cluster) (httpproxy.Source, error) {
 	source := httpproxy.Source{
 		Path: httpproxy.Path(c.NodeFiles().Data), Inherited: httpproxy.Settings{}.WithEnvironment(), Exempt: []string{".svc", ".cluster.local"},

@@ -31,8 +31,8 @@ func SelectRuntime(c *config.Config, saved *config.Cluster, fromFile string) (er
 	return saved.Save(c.Layout.Cluster())
 }
 
-// checkNoPods returns an error if pods are attached and their network is to be replaced: the new one would
-// assign their addresses a second time.
+// checkNoPods rejects a switch between the built-in network and CNI plugins while pods are still attached, because the
+// new network would hand out IP addresses that those pods are using.
 func checkNoPods(l layout.Layout, before, now config.CNI) error {
 	if (before.ConfDir == "") == (now.ConfDir == "") {
 		return nil

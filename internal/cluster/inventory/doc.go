@@ -1,3 +1,3 @@
-// Package inventory finds the clusters on this host, decides which one a command without --name or --data-dir is
-// for, and chooses the API server port of a new one.
+// Package inventory lists the clusters on this host. It also selects the cluster for a command that has neither --name
+// nor --data-dir, and chooses the API server port for new clusters.
 package inventory

@@ -34,7 +34,7 @@ type Cluster struct {
 	Current   bool   `json:"current"`             // whether Context is the current context
 }
 
-// String describes the cluster in a sentence.
+// String returns a phrase for use in messages, such as `the cluster "dev"`.
 func (c Cluster) String() string {
 	if c.Name == "" {
 		return "the cluster in " + c.DataDir
@@ -59,7 +59,8 @@ func List(kubeconfigs []string) []Cluster {
 
 // candidates returns the directories that may hold a cluster.
 func candidates(contexts []kubeconfig.Entry) []string {
-	// Ignore the error, which a stopping cluster can cause. The sources below still find that cluster.
+	// DataDirs can fail while a cluster is stopping. Ignore the error, because the other lookups below still find that
+	// cluster.
 	running, _ := layout.DataDirs(layout.RunDir)
 	dirs := slices.Concat([]string{layout.DefaultData, datadir.Default()}, host.Listed(), running, remembered(), inMemory())
 	for _, parent := range datadir.Parents() {
@@ -79,8 +80,8 @@ func candidates(contexts []kubeconfig.Entry) []string {
 	return dirs
 }
 
-// describe returns the clusters in dirs. It omits unnamed directories inside another cluster's data directory, because
-// they are part of that cluster.
+// describe returns the clusters in dirs. It skips a directory that is nested in another cluster's data directory, and
+// so is part of that cluster, unless the directory has its own cluster name.
 func describe(dirs []string, contexts []kubeconfig.Entry) []Cluster {
 	found := map[string]layout.Layout{}
 	for _, dir := range dirs {

@@ -18,9 +18,9 @@ import (
 // portCandidates is how many ports above the default one ReservePort tries.
 const portCandidates = 1000
 
-// ReservePort chooses the API server port of a new cluster: one that is free, that none of the clusters will need when
-// it starts, and that no other process has reserved. It chooses the default port only if orDefault is set. The caller
-// releases the reservation once the server listens.
+// ReservePort reserves a free API server port for a new cluster. It skips ports that other processes have reserved, and
+// the ports of the given clusters, even stopped ones. The default port is a candidate only if orDefault is true. The
+// caller must close the reservation once the server is listening.
 func ReservePort(clusters []Cluster, orDefault bool) (port int, reservation io.Closer, err error) {
 	for port = config.DefaultAPIPort; port <= config.DefaultAPIPort+portCandidates; port++ {
 		taken := slices.ContainsFunc(clusters, func(c Cluster) bool { return strings.HasSuffix(c.APIServer, fmt.Sprint("127.0.0.1:", port)) })
@@ -47,8 +47,8 @@ func ReservePort(clusters []Cluster, orDefault bool) (port int, reservation io.C
 // port: it belongs to the network namespace, is shared by all users, and is released when the process exits.
 func claim(name string) (io.Closer, error) { return net.Listen("unix", "@proa-"+name) }
 
-// turnTimeout bounds AwaitTurn, because any user can bind the socket that serves as its lock, and could otherwise block
-// it forever.
+// turnTimeout limits how long AwaitTurn waits for its lock. The lock is an abstract socket that any user can bind, so
+// without a limit another user could block the command forever.
 const turnTimeout = time.Minute
 
 // AwaitTurn waits until no other command is starting the cluster, so that concurrent commands use the same API port.

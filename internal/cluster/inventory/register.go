@@ -11,11 +11,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// unnamedLinks returns the directory of symbolic links to an unprivileged user's unnamed clusters. Package host lists
-// root's clusters.
+// unnamedLinks returns a directory with one symlink for each unnamed rootless cluster of this user. Clusters that root
+// runs are tracked by package host instead.
 func unnamedLinks() string { return filepath.Join(datadir.Parents()[0], ".unnamed") }
 
-// Register prepares for a new cluster in a data directory, so that List will find it.
+// Register creates the directory or symlink that List needs to find a new cluster.
 func Register(l layout.Layout) error {
 	switch name := datadir.NameOf(l.Data); {
 	case name == datadir.DefaultName || name == "" && datadir.User() == "":

@@ -18,13 +18,12 @@ const (
 	// Read is for commands that only read. Unless the default cluster is running, they use the cluster of the current
 	// kubeconfig context.
 	Read
-	// StoreImages is for commands that store images. They select a cluster as Read does, with two exceptions that keep
-	// an image from silently going to a store that no pod uses. They always follow a current context that points to an
-	// ephemeral cluster. And they fail instead of falling back to a stopped default cluster while other clusters are
-	// running.
+	// StoreImages is for commands that store images. It is like Read, but avoids storing an image where no pod will use
+	// it. If the current context is an ephemeral cluster, that cluster is always selected. Falling back to a stopped
+	// default cluster is an error while other clusters are running.
 	StoreImages
-	// Destroy is for commands that discard data. Like Change, it selects the default cluster. The command is rejected
-	// if that cluster exists but `proa status` would show a different one, because the user may mean the other cluster.
+	// Destroy is for commands that discard data. They use the default cluster. As a safeguard, they fail if the default
+	// cluster exists but `proa status` would show another cluster, which the user may have meant.
 	Destroy
 )
 
@@ -50,7 +49,7 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 	running := slices.DeleteFunc(slices.Clone(others), func(c Cluster) bool { return !c.Running })
 	defaultIsCurrent := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Current })
 	if intent == StoreImages && !defaultRuns && !defaultIsCurrent && len(running) > 0 {
-		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is none of this host's clusters (is $KUBECONFIG exported?): add %s, or --cluster default", flags(running))
+		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is not a cluster on this host (is $KUBECONFIG exported?): add %s, or --cluster default", flags(running))
 	}
 	return "", "Using the default cluster; for another one, add " + flags(others), nil
 }

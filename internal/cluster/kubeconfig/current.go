@@ -24,7 +24,8 @@ func Mark(cluster *clientcmdapi.Cluster, dataDir string) error {
 	return err
 }
 
-// Entry is a context of a kubeconfig. Its Access has no credentials, and no DataDir unless proa wrote the context.
+// Entry describes a kubeconfig context. The credential fields are always empty, and DataDir is set only if proa wrote
+// the context.
 type Entry struct {
 	Access
 	Context string

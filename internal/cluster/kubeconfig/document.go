@@ -25,7 +25,7 @@ var (
 type document struct {
 	node    yaml.Node
 	root    *yaml.Node
-	before  []byte // comments of a file that holds nothing else
+	before  []byte // the original text, if the file contained only comments
 	compact bool   // lists are not indented, as kubectl writes them
 }
 
@@ -80,8 +80,8 @@ func (d *document) encode() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// clusterOf returns the name of the cluster entry that matches the given Access, or "". It matches by data directory,
-// or by CA, since older releases wrote no extension.
+// clusterOf returns the name of the kubeconfig cluster entry that has the same data directory or CA as access, or "".
+// Matching by CA finds entries from older releases, which did not record the data directory.
 func (d *document) clusterOf(access Access) string {
 	for _, item := range items(field(d.root, "clusters")) {
 		cluster := field(item, "cluster")
@@ -112,14 +112,15 @@ func (d *document) setCluster(name string, access Access) {
 	all.Content = append(all.Content, mark)
 }
 
-// renewCA replaces the cluster's embedded CAs, unless the user verifies the server in another way.
+// renewCA updates the named cluster's certificate-authority-data. An entry without that field is left unchanged.
 func (d *document) renewCA(name string, access Access) {
 	if cluster := field(d.entry("clusters", name), "cluster"); field(cluster, "certificate-authority-data") != nil {
 		d.set(cluster, "certificate-authority-data", d.text(encoded(access.CA)))
 	}
 }
 
-// contextOf returns a context of the cluster and its user, preferring the context that is named after the cluster.
+// contextOf returns the name and user of a context that refers to the cluster. If there are several, it prefers the
+// context with the same name as the cluster.
 func (d *document) contextOf(cluster string) (context, user string) {
 	for _, item := range items(field(d.root, "contexts")) {
 		name := value(field(item, "name"))
@@ -142,8 +143,8 @@ func (d *document) setContext(cluster string) (context, user string) {
 	return cluster, cluster
 }
 
-// setUser sets the user's client certificate. It skips a user that authenticates in another way, since proa did not
-// create it.
+// setUser sets the client certificate of the named user entry. An entry with another kind of credential is left
+// unchanged, because proa did not create it.
 func (d *document) setUser(name string, access Access) {
 	if existing := field(d.entry("users", name), "user"); existing != nil && len(existing.Content) > 0 && field(existing, "client-certificate-data") == nil {
 		return
@@ -192,7 +193,7 @@ func (d *document) drop(list string, is func(item *yaml.Node) bool) {
 func (d *document) list(of *yaml.Node, key string) *yaml.Node {
 	if n := field(of, key); n != nil && n.Kind == yaml.SequenceNode {
 		if len(n.Content) == 0 {
-			n.Style = d.root.Style // an empty [] becomes a block list, unless the file is JSON
+			n.Style = d.root.Style // match the file's style: block for YAML, flow for JSON
 		}
 		return n
 	}

@@ -18,8 +18,7 @@ const lockTimeout = 10 * time.Second
 // Owner is the owner of newly created files and directories.
 type Owner struct{ UID, GID int }
 
-// Check reports whether a context can be added to the file at path. A file that does not
-// exist is fine.
+// Check returns an error if the kubeconfig at path cannot be read or parsed. A missing file is not an error.
 func Check(path string) error {
 	text, err := read(path)
 	if err == nil {
@@ -130,8 +129,8 @@ func makeDir(dir string, owner Owner) error {
 	return os.Chown(dir, owner.UID, owner.GID)
 }
 
-// Context returns the name of the context that a file has for the cluster of a data
-// directory, and whether it is the current one; "" if there is none.
+// Context searches the kubeconfig at path for the context of the cluster in dataDir. It returns the context's name, or
+// "" if there is none, and whether it is the current context.
 func Context(path, dataDir string) (name string, current bool) {
 	text, err := read(path)
 	if err != nil {

@@ -88,8 +88,8 @@ func renew(text []byte, access Access) ([]byte, error) {
 	return renewed, err
 }
 
-// remove returns the file's text without the cluster of a data directory, its user and
-// its contexts. It also returns the name of a removed context, or "" if there was none.
+// remove deletes the cluster, user and context entries for dataDir from a kubeconfig. It returns the new text and the
+// name of a removed context, or "" if there was none.
 func remove(text []byte, dataDir string) (rest []byte, context string, err error) {
 	d, err := parse(text)
 	if err != nil {
@@ -115,8 +115,8 @@ func remove(text []byte, dataDir string) (rest []byte, context string, err error
 	return rest, context, err
 }
 
-// unchanged returns an error if an edit changed anything other than the given cluster, its contexts, its user and the
-// current context.
+// unchanged verifies that an edit left unrelated kubeconfig entries intact. Only the given cluster, its contexts, its
+// user and current-context may differ.
 func unchanged(before, after []byte, cluster, user string) error {
 	var read [2]*clientcmdapi.Config
 	for i, text := range [][]byte{before, after} {
@@ -135,7 +135,7 @@ func unchanged(before, after []byte, cluster, user string) error {
 		read[i] = config
 	}
 	if !reflect.DeepEqual(read[0], read[1]) {
-		return errors.New("editing it would change other entries: add the context manually")
+		return errors.New("editing the file would change other entries: add the context manually")
 	}
 	return nil
 }

@@ -62,9 +62,9 @@ func writeFile(t *testing.T, text string) string {
 	return path
 }
 
-// TestOtherEntriesStay adds a cluster to a file, twice, and takes it out: every line of the
+// TestOtherEntriesArePreserved adds a cluster to a file, twice, and takes it out: every line of the
 // user's is there all the time, and the file is as before at the end.
-func TestOtherEntriesStay(t *testing.T) {
+func TestOtherEntriesArePreserved(t *testing.T) {
 	path := writeFile(t, work)
 	for _, secret := range []string{"one", "two"} {
 		if name := add(t, path, access("/a", secret), "proa", "other"); name != "proa" {
@@ -115,8 +115,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestWhatTheUserChangedStays: the context's name and namespace are the user's choice.
-func TestWhatTheUserChangedStays(t *testing.T) {
+// TestUserChangesArePreserved: the context's name and namespace are the user's choice.
+func TestUserChangesArePreserved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "config")
 	add(t, path, access("/a", "x"), "proa")
 	config, err := clientcmd.LoadFromFile(path)

@@ -70,8 +70,8 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	return status, nil
 }
 
-// Revert restores one saved setting of the running server to its previous value. It is for a setting that fails only
-// after the node is Ready.
+// Revert restarts the server with the previous value of one setting. It is used when a new value turns out not to work
+// after the node has already become Ready.
 func Revert(ctx context.Context, progress io.Writer, l layout.Layout, name string, before settings.Values) error {
 	running, _ := findManaged(ctx, l)
 	if running == nil {

@@ -1,8 +1,8 @@
 // Package lifecycle starts, stops, restores and recovers the cluster in a data directory.
 //
-// Start runs the server as a systemd service or a detached process, in which Foreground reports
-// progress back. An ephemeral cluster keeps its data in memory and is deleted when its caller exits.
-// For a rootless cluster, the command runs again inside a user namespace:
+// Start runs the server as a systemd service or a detached process. That process calls Foreground, which reports
+// startup progress to Start. An ephemeral cluster keeps its data in memory and is deleted when its caller exits. For a
+// rootless cluster, the command is re-executed inside a user namespace:
 //
 //	proa up ─▶ Start ─▶ proa server ─▶ Foreground
 //	proa up --ephemeral ─▶ CreateEphemeral ─▶ Start ─▶ proa server ─▶ ServeEphemeral

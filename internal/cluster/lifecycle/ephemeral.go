@@ -69,14 +69,15 @@ func makeEmpty(dir string) error {
 // deleteEphemeral removes the data directory and, for an API-only cluster, the run directory. It is idempotent.
 func deleteEphemeral(c config.Config) error {
 	err := cleanup.RemoveEmpty(c.Layout.Data)
-	if c.APIOnly { // the data directory may not be a tmpfs, so its files must be deleted explicitly
+	// Unmounting the tmpfs normally discards the files, but an API-only cluster might not be on a tmpfs.
+	if c.APIOnly {
 		return errors.Join(tree.Purge(c.Layout.Data), os.RemoveAll(c.Layout.Run))
 	}
 	return err
 }
 
-// ServeEphemeral runs an ephemeral cluster in the foreground. If no `proa up` has started it,
-// it prints the kubeconfig when it is ready, and then closes standard output.
+// ServeEphemeral runs an ephemeral cluster in the foreground. When run directly rather than by `proa up`, it prints the
+// kubeconfig once the cluster is ready, and then closes standard output.
 func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
 	// Pipes to the parent break when it exits. With a SIGPIPE handler, writes to them fail instead of killing this
 	// process, so it can still delete the cluster.

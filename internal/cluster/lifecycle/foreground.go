@@ -20,8 +20,7 @@ import (
 func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 	report := startup.Reporter(c.Layout)
 	if config.APIPortOf(*c) == 0 {
-		// The control plane is remote. Tell systemd now that the service has started, so that booting does not wait for
-		// it.
+		// Notify systemd right away, so that the host's boot does not block on a remote control plane.
 		report("started")
 	}
 	c.Progress = func(stage string) { report("stage: " + stage) }
@@ -45,8 +44,8 @@ func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 	return nil
 }
 
-// remainsOfJoin returns a function that cleans up after a rolled-back join, so that the join can be retried. Files that
-// already exist are kept.
+// remainsOfJoin returns a function that deletes the files left by a failed attempt to join a cluster, so that the join
+// can be retried. Files that existed before the attempt are kept.
 func remainsOfJoin(l layout.Layout) func(context.Context) {
 	before, listErr := l.UnknownFiles()
 	return func(ctx context.Context) {

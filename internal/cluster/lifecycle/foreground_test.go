@@ -15,7 +15,7 @@ import (
 )
 
 // A multi-line startup error reaches `proa up` intact.
-func TestAServersReasonArrivesWhole(t *testing.T) {
+func TestStartupErrorIsNotTruncated(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

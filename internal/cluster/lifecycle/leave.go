@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// CheckPurge returns an error if other servers are running that would have no quorum without this one.
+// CheckPurge returns an error if deleting this server would leave the other running servers without an etcd quorum.
 func CheckPurge(ctx context.Context, l layout.Layout) error {
 	status, err := control.Dial(l.Control()).Status(ctx)
 	if err == nil && status.Ready && !status.NoQuorum {
@@ -62,7 +62,7 @@ func checkAbandon(running []join.Sighting) error {
 	return fmt.Errorf("the server at %s has no quorum, and may need this one for it. Run `proa up` here and on other stopped servers first, or `proa recover` there", running[0].Addr)
 }
 
-// fellowServers returns the running servers that may count this server as an etcd member.
+// fellowServers returns the other running servers whose etcd member list may still include this server.
 func fellowServers(ctx context.Context, l layout.Layout) []join.Sighting {
 	own, err := etcd.Incarnation(l.Etcd())
 	if err != nil || !etcd.HasState(l.Etcd()) || etcd.CheckCurrent(l.Etcd()) != nil {
@@ -71,8 +71,8 @@ func fellowServers(ctx context.Context, l layout.Layout) []join.Sighting {
 	return slices.DeleteFunc(survey(ctx, join.OtherServers(l.Node()), l.CA()), func(s join.Sighting) bool { return s.Incarnation != own })
 }
 
-// Leave removes a server from a highly available cluster and returns the name of its node. If it cannot, it prints
-// how to do that from another server. It returns "" unless the server has left.
+// Leave removes this server from a highly available cluster and returns its node name, or "" if it was not removed. On
+// failure, it prints instructions for removing the server manually.
 func Leave(ctx context.Context, progress io.Writer, l layout.Layout) (node string) {
 	client := control.Dial(l.Control())
 	status, err := client.Status(ctx)

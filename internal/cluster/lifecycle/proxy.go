@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// saveProxy stores the proxy variables of this process as the node's setting, and reports a change. Variables that are not
-// set keep their saved values, because sudo drops them.
+// saveProxy saves this process's proxy environment variables in proxy.yaml, and prints any change. An unset variable
+// keeps its saved value, because sudo may have removed it from the environment.
 func saveProxy(w io.Writer, l layout.Layout, running bool) error {
 	path := httpproxy.Path(l.Data)
 	exists := fspath.Exists(path)

@@ -31,7 +31,8 @@ func survey(ctx context.Context, addrs []string, caFile string) []join.Sighting 
 	return join.Survey(ctx, addrs, caFile)
 }
 
-// OldServersWarning is printed by a restore or recovery. The old servers learn of either only by reaching this server.
+// OldServersWarning is printed by a restore or recovery. The cluster's previous servers do not know that their data
+// is obsolete until they contact this server.
 const OldServersWarning = "Warning: start the old servers only while this one is running. Otherwise they may serve the old cluster until they reach it, and those writes are lost."
 
 // PrepareRecovery stops the server and marks its etcd to become the only member at the next start. Unless forced, it
@@ -45,13 +46,13 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	case !fspath.Exists(l.Etcd()):
 		return nil, fmt.Errorf("%s has no embedded etcd: run `proa recover` on a server that has the cluster's state", l.Data)
 	case !etcd.HasState(l.Etcd()) && !fspath.Exists(l.ForceNewCluster()):
-		return nil, fmt.Errorf("%s has no state to recover: run `proa recover` on another server, or `proa restore latest` here if none has it", l.Etcd())
+		return nil, fmt.Errorf("%s has no state to recover: run `proa recover` on another server, or `proa restore latest` here if no server has the state", l.Etcd())
 	}
 	others := join.OtherServers(l.Node())
 	if !force {
 		local := survey(ctx, []string{strings.TrimPrefix(config.PeekCluster(l).URL(), "https://")}, l.CA())
 		if err := checkRecovery(etcd.CheckCurrent(l.Etcd()), local, survey(ctx, others, l.CA())); err != nil {
-			return nil, fmt.Errorf("%w\nNothing was changed. `proa recover --force` continues with this server's state alone, and discards what only the others have", err)
+			return nil, fmt.Errorf("%w\nNothing was changed. `proa recover --force` continues with this server's state alone, and discards changes that exist only on other servers", err)
 		}
 	}
 	if err := ctx.Err(); err != nil { // if cancelled, the probes above may have missed running servers
@@ -61,8 +62,8 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 		return nil, err
 	}
 	fmt.Fprintln(progress, "This server becomes the only one. Changes that only the others had are lost, and they must join again (`proa token create --server`).")
-	// Read the generation number of the etcd data. A read error is ignored here, because the next start reports it.
 	fmt.Fprintln(progress, OldServersWarning)
+	// Read the generation number of the etcd data. A read error is ignored here, because the next start reports it.
 	before, _ := etcd.Incarnation(l.Etcd())
 	marker := fmt.Append(nil, before)
 	if force {
@@ -71,7 +72,8 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	if err := atomicfile.Write(l.ForceNewCluster(), marker, 0o600); err != nil {
 		return nil, errors.Join(err, process.ErrNotRoot)
 	}
-	if err := stopServer(ctx, l); err != nil { // remove the marker, so that a later restart does not trigger a recovery
+	if err := stopServer(ctx, l); err != nil {
+		// Remove the recovery marker file, so that a later restart does not trigger a recovery.
 		return nil, errors.Join(err, fspath.RemoveIfExists(l.ForceNewCluster()))
 	}
 	return args, nil
@@ -91,9 +93,9 @@ func checkRecovery(superseded error, local, others []join.Sighting) error {
 
 func isReady(s join.Sighting) bool { return s.Ready }
 
-// argumentsOf returns the arguments of the background server with the given PID, so that a restart keeps its flags. For
-// any other process it returns the saved arguments: a foreground server's flags may have paths relative to its working
-// directory.
+// argumentsOf returns the arguments with which to restart the server. If pid is a background server, its arguments are
+// reused. Otherwise they are built from the saved settings, because a foreground server's arguments may contain
+// relative paths.
 func argumentsOf(ctx context.Context, pid int, l layout.Layout) ([]string, error) {
 	if dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)); dir == "/" {
 		if args := process.Arguments(pid); isServer(args) {

@@ -34,7 +34,7 @@ func Restart(ctx context.Context, progress io.Writer, l layout.Layout) (control.
 		return control.Status{}, err
 	}
 	if _, err := config.ReadCluster(l.Cluster()); err != nil { // for example, the data format is newer than this binary
-		return control.Status{}, fmt.Errorf("the server would not start again, so it keeps running: %w", err)
+		return control.Status{}, fmt.Errorf("the server was left running, because it would fail to start again: %w", err)
 	}
 	adoptSettings(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, old.pid) {
@@ -131,7 +131,8 @@ func (p serverProcess) restartDetached(ctx context.Context, progress io.Writer, 
 	return fmt.Errorf("%w\nThe server's log: %s\nPods keep running. Fix the cause, then run: %s", err, l.ServerLog(), p.startCommand())
 }
 
-// checkDetached returns an error if the server cannot be replaced by a child of this process.
+// checkDetached returns an error if this command cannot restart the server, because the server runs in the foreground
+// or in another network namespace.
 func (p serverProcess) checkDetached() error {
 	if !slices.ContainsFunc(p.env, func(v string) bool { return strings.HasPrefix(v, startup.FDEnv+"=") }) {
 		return fmt.Errorf("process %d runs in the foreground of a terminal, container or service manager: restart it there", p.pid)

@@ -39,8 +39,7 @@ type Restored struct {
 	MissingFlags settings.Values // the backup's flags that were not restored
 }
 
-// FindBackup returns the file that the user names: a path, the name of a snapshot, or the
-// latest one.
+// FindBackup returns the path of a backup file. The name may be a path, a snapshot name, or "latest".
 func FindBackup(l layout.Layout, name string) (string, error) {
 	all, err := backup.Snapshots(l.Snapshots())
 	if err != nil {
@@ -114,7 +113,7 @@ func checkRestore(running []join.Sighting) error {
 			"and the command that it prints here\n%s", running[i].Addr, otherwise)
 	}
 	if len(running) > 0 {
-		return fmt.Errorf("the server at %s is running without a quorum, and has newer state than the backup. To keep that, run `proa recover` there\n%s", running[0].Addr, otherwise)
+		return fmt.Errorf("the server at %s is running without a quorum, and has newer state than the backup. To keep that state, run `proa recover` there\n%s", running[0].Addr, otherwise)
 	}
 	return nil
 }

@@ -61,8 +61,8 @@ func ExecRootless(progress io.Writer, c config.Config) error {
 	return unix.Exec(binary, command, os.Environ())
 }
 
-// portFlag returns the --api-port flag for the command that is re-executed in the rootless namespaces, because the port
-// may have been chosen automatically outside them.
+// portFlag returns the --api-port flag, if a port is set. It passes an automatically chosen port on to the command that
+// is re-executed in the rootless namespaces.
 func portFlag(c config.Config) []string {
 	if c.APIPort == 0 {
 		return nil
@@ -93,7 +93,7 @@ func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error)
 	return config, nil
 }
 
-// namespacesOf completes the configuration of a cluster's namespaces.
+// namespacesOf returns c with the cluster's directories and the current user ID filled in.
 func namespacesOf(l layout.Layout, c rootless.Config) rootless.Config {
 	c.Data, c.Run, c.User = l.Data, l.UserRun(), os.Getuid()
 	return c

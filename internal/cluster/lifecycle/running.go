@@ -14,12 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// reportDifference prints how the running server differs from the requested one. The flags can differ only if this
-// command cannot change them, as with a server that was started in the foreground.
+// reportDifference prints a warning if the running server has another version or lacks requested flags. Flags can be
+// missing only if this command could not restart the server, for example because it runs in the foreground.
 func reportDifference(w io.Writer, l layout.Layout, running control.Status, wanted settings.Values) {
 	args := process.Arguments(running.PID)
 	if command, ok := settings.ParseCommand(l, args[min(1, len(args)):]); ok {
-		args = command.Arguments(l) // includes the secret flags, which the command line hides
+		args = command.Arguments(l) // adds the secret flags, which are passed in a file
 	}
 	if unused := unusedFlags(args, settings.Changes(nil, recordedSettings(l), wanted)); len(unused) > 0 {
 		fmt.Fprintf(w, "Warning: the server is already running without %s, and this command cannot change its flags. Restart it with them where it was started\n", unused)

@@ -35,7 +35,8 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 	case err != nil:
 		err = fmt.Errorf("%w\nTo start with the defaults, run `proa up --reset%s`", err, datadir.Flag(l.Data))
 	case running != nil && (saved == nil || hasStarted(ctx, l)):
-		// Prefer the running server's flags. They are unsaved if `proa up` was killed early or was an older release.
+		// Prefer the running server's flags. They may be missing from the settings file if `proa up` was killed before
+		// saving them, or if an older release started the server.
 		saved = saved.With(running.command.Flags)
 	case saved == nil: // older releases stored the flags only in the systemd unit
 		command, _ := settings.ParseCommand(l, service.For(l).Arguments())
@@ -69,7 +70,9 @@ func awaitAddonRemoval(ctx context.Context, warnings io.Writer, l layout.Layout)
 // saveSettings saves the flags of a server that has started. A failure is only a warning, because the cluster runs.
 func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command) {
 	flags := started.Flags.Only(settings.IsSaved)
-	if started.Name == "agent" { // keep the saved control plane flags, which a rejoining server still needs
+	// Merge with the saved flags. This host may be a server that is rejoining its cluster, and it then still needs its
+	// control plane flags.
+	if started.Name == "agent" {
 		before, _ := settings.Load(settings.Path(l)) // Settings has already reported any error
 		flags = before.With(flags)
 	}

@@ -115,8 +115,8 @@ func checkHost(w io.Writer, c config.Config) error {
 	}
 	fatal, port := false, config.APIPortOf(c)
 	if c.Parent != 0 || c.Layout.HoldsCluster() && config.PeekCluster(c.Layout).APIPort == 0 {
-		// Check only an explicitly requested port. An ephemeral cluster takes any free port, and a missing saved port
-		// means that cluster.json is corrupt, which the server reports.
+		// Skip the port check unless --api-port is set. An ephemeral cluster can use any free port. An existing cluster
+		// without a saved port has a corrupt cluster.json, which the server will report.
 		port = c.APIPort
 	}
 	checks := doctor.Checks(doctor.Config{DataDir: c.Layout.Data, Exists: c.Layout.HoldsCluster(), APIPort: port})
@@ -149,7 +149,8 @@ func startDetached(ctx context.Context, progress io.Writer, c config.Config, arg
 	stop := context.AfterFunc(ctx, func() { r.Close() })
 	defer stop()
 	if err := startup.Follow(progress, r); err != nil {
-		if c.Parent != 0 { // an ephemeral server deletes its cluster on exit, so there is no log to point to
+		// For an ephemeral cluster, return the error without the log path, because the log is deleted on exit.
+		if c.Parent != 0 {
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 			_ = cmd.Wait()
 			return err

@@ -61,7 +61,7 @@ func stopServer(ctx context.Context, l layout.Layout) error {
 func stopOwner(ctx context.Context, l layout.Layout) error {
 	pid := host.Owner(l)
 	if !isServer(process.Arguments(pid)) {
-		return nil // not a server; host.Lock waits for other commands to finish
+		return nil // no server holds the lock; if another command does, host.Lock will wait for it
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()

@@ -112,5 +112,5 @@ func (c Config) nodeNames(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// ErrNoOtherHosts is the reason why no host can join a cluster that has local nodes.
+// ErrNoOtherHosts means that other hosts cannot join, because the cluster has additional nodes on the server's host.
 var ErrNoOtherHosts = errors.New("another host could not reach this cluster's local nodes: remove them first with `proa node remove`")

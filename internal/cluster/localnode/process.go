@@ -77,7 +77,8 @@ func (a agentConfig) run(ctx context.Context, ready func(pid int)) error {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), log, log
 	cmd.ExtraFiles, cmd.Env = []*os.File{report}, append(os.Environ(), startup.FDEnv+"=3")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	cmd.WaitDelay, cmd.Cancel = exitTimeout, func() error { // SIGCONT, because a user may have stopped the process to simulate a failure
+	cmd.WaitDelay, cmd.Cancel = exitTimeout, func() error {
+		// Also send SIGCONT, in case a user has suspended the process to simulate a node failure.
 		return errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Process.Signal(syscall.SIGCONT))
 	}
 	err = cmd.Start()

@@ -24,7 +24,8 @@ import (
 // is interrupted leaves a stopped node, and can be repeated.
 func (s *Supervisor) Remove(_ context.Context, r control.NodeRemoval) (deleted []control.NodeVolume, err error) {
 	err = s.locked(func(all specs) (err error) {
-		deleted, err = s.remove(s.lifetime, all, r) // not the request's context: Ctrl-C must not leave a partially removed node
+		// Use the supervisor's context instead of the request's, so that Ctrl-C cannot leave a partially removed node.
+		deleted, err = s.remove(s.lifetime, all, r)
 		return err
 	})
 	return deleted, err
@@ -80,8 +81,8 @@ func (c Config) volumesToDelete(ctx context.Context, l layout.Layout, r control.
 	return volumes, nil
 }
 
-// deleteNode deletes a Node and its pods, whose containers must be gone. It deletes the pods explicitly because the
-// garbage collector would take a minute, and a new node with the same name would run them in the meantime.
+// deleteNode deletes a Node object and its Pods. The node's containers must already be gone. Pod garbage collection
+// would take a minute, during which a new node with the same name would run the old Pods.
 func (c Config) deleteNode(ctx context.Context, name string) error {
 	api := c.API.CoreV1()
 	if err := ignoreGone(api.Nodes().Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
@@ -98,8 +99,8 @@ func (c Config) deleteNode(ctx context.Context, name string) error {
 	return err
 }
 
-// deleteVolumes deletes PersistentVolumes and removes the finalizer that only their node would remove. A bound volume
-// remains until its claim is deleted.
+// deleteVolumes deletes PersistentVolumes. It removes their local-path finalizer, because the node that would normally
+// do so is being removed. A bound volume remains until its claim is deleted.
 func (c Config) deleteVolumes(ctx context.Context, volumes []control.NodeVolume) (err error) {
 	api := c.API.CoreV1().PersistentVolumes()
 	patch := fmt.Appendf(nil, `{"metadata":{"$deleteFromPrimitiveList/finalizers":[%q]}}`, localpath.Finalizer)

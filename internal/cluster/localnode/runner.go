@@ -23,7 +23,7 @@ type runner struct {
 	current atomic.Pointer[attempt]
 }
 
-// attempt is one start of the process. Either pid or err is set when done is closed.
+// attempt is one attempt to start a node's process. Once the done channel is closed, either pid or err is set.
 type attempt struct {
 	done chan struct{}
 	pid  int
@@ -50,7 +50,8 @@ func (r *runner) loop(ctx context.Context, run runFunc, log *slog.Logger) {
 		}
 		log.Warn("Restarting a local node", "err", err)
 		failed := a.pid == 0
-		if failed { // keep the failed attempt current during the backoff, so that r.result returns its error
+		if failed {
+			// Record the error, so that r.result returns it until the next attempt begins.
 			a.err = err
 			close(a.done)
 		} else {
@@ -68,7 +69,8 @@ func (r *runner) loop(ctx context.Context, run runFunc, log *slog.Logger) {
 	}
 }
 
-// result returns the PID of a node that has become Ready, or why its start has failed. While it starts, both are zero.
+// result returns the node's PID if it has become Ready, or an error if it failed to start. It returns 0, nil while the
+// node is still starting.
 func (r *runner) result() (pid int, err error) {
 	a := r.current.Load()
 	select {
@@ -79,7 +81,7 @@ func (r *runner) result() (pid int, err error) {
 	}
 }
 
-// await returns nil when the node is Ready, or why its start has failed.
+// await waits until the node is Ready. It returns an error if the node fails to start.
 func (r *runner) await(ctx context.Context) error {
 	a := r.current.Load()
 	select {

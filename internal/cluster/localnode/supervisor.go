@@ -64,7 +64,7 @@ func Supervise(ctx context.Context, c Config) *Supervisor {
 	return s
 }
 
-// Wait returns when the context of Supervise is cancelled and the nodes' processes have exited. Their pods keep running.
+// Wait blocks until the supervisor's context is cancelled and all node processes have exited. Pods keep running.
 func (s *Supervisor) Wait() {
 	<-s.lifetime.Done()
 	s.mu.Lock()

@@ -32,7 +32,7 @@ func (h hierarchy) options() string {
 	return h.name
 }
 
-// hierarchiesOf returns the mounted hierarchies with a process's cgroups.
+// hierarchiesOf returns the entries of /proc/PID/cgroup whose cgroup hierarchy is mounted.
 func hierarchiesOf(pid int) ([]hierarchy, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil {
@@ -126,7 +126,7 @@ func checkOwnCgroups() error {
 	return nil
 }
 
-// mountCgroups mounts the hierarchies as this cgroup namespace sees them, rooted at the cgroup in which it was created.
+// mountCgroups mounts the cgroup file systems again, so that they are rooted at this cgroup namespace's root.
 func mountCgroups() error {
 	unified := unifiedAlone()
 	all, err := hierarchiesOf(os.Getpid())

@@ -1,5 +1,5 @@
 // Package rootless lets an unprivileged user run a cluster. It creates namespaces in which that user is root, and runs
-// the same commands there as a cluster run by the host's root.
+// the ordinary proa commands inside them.
 //
 //	proa up ─▶ Run ─┬▶ user namespace: root is the user, other IDs come from /etc/subuid and /etc/subgid
 //	                ├▶ mount, network, cgroup, IPC and UTS namespaces, with private /run, /var/lib and /var/log
@@ -7,8 +7,8 @@
 //	                ├▶ a broker of host sockets, for the ports that are served on localhost
 //	                └▶ proa up, as root in them
 //
-// A sleeping process keeps the namespaces alive (Hold). They outlive every proa process, and the containers in them;
-// `proa down --purge` removes them. After a reboot they are recreated.
+// A sleeping process keeps the namespaces alive (see Hold), even when no proa process or container is running.
+// `proa down` removes them, unless it keeps the pods running. After a reboot they are recreated.
 //
 // The processes are in a cgroup that belongs to the user: a scope of the user's systemd, or one that the host's
 // administrator has delegated to the calling process.

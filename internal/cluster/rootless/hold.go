@@ -16,7 +16,7 @@ const ready = "ready"
 // Separate unshares the remaining namespaces of a process that is already in the user namespace, then execs command. It
 // avoids unshare(1), whose AppArmor profile drops root's capabilities on some systems.
 func Separate(command []string) error {
-	runtime.LockOSThread() // namespaces are per thread, and exec inherits this thread's
+	runtime.LockOSThread() // namespaces are per thread, so unshare and exec must run on the same thread
 	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWCGROUP); err != nil {
 		return os.NewSyscallError("unshare", err)
 	}
@@ -43,8 +43,8 @@ func Hold(c Config) error {
 	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
 		stream.Close()
 	}
-	// Let exec close the report pipe. If it were closed earlier, the parent could inspect this multithreaded process in
-	// the middle of the exec, when it may appear to have exited.
+	// Leave the report pipe open until exec closes it. The parent inspects this process as soon as it sees EOF, and a
+	// multithreaded process can appear to have exited while it is in the middle of an exec.
 	err = unix.Exec(binary, []string{"sleep", "infinity"}, nil)
 	fmt.Fprint(report, err)
 	return err

@@ -19,9 +19,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// Processes in the namespaces cannot return to the host's network namespace, but a socket stays in the namespace in
-// which it was created. So a broker outside creates sockets for them: a request is two bytes, the domain and the type,
-// and the response is one byte, an errno or 0, with the descriptor.
+// The socket broker is a process on the host that creates sockets for rootless processes, which cannot re-enter the
+// host's network namespace. This works because a socket stays in the namespace in which it was created.
+//
+// A request to the broker is two bytes: the socket's domain and type. The response is one byte, an errno or 0, with the
+// file descriptor attached.
 const (
 	brokerSocket  = "host-sockets.sock" // in the run directory
 	brokerTimeout = 10 * time.Second
@@ -30,7 +32,8 @@ const (
 	brokerListenerFD, brokerHolderFD = 3, 4
 )
 
-// HostSocket returns a new, unbound socket of the host's network namespace. It works only inside the namespaces.
+// HostSocket returns a new, unbound socket in the host's network namespace. The caller must be running inside the
+// rootless namespaces.
 func HostSocket(domain, typ int) (fd int, err error) {
 	return requestSocket(filepath.Join(layout.RunDir, brokerSocket), domain, typ)
 }

@@ -62,8 +62,8 @@ func checkSubordinateIDs(path string) error {
 	return nil
 }
 
-// mapping returns the newuidmap(1) arguments that follow the PID. They map the user to root, and the ranges to the IDs
-// from 1 up.
+// mapping returns the ID mapping arguments for newuidmap(1). The user's own ID becomes 0 in the namespace, and the
+// subordinate ranges become consecutive IDs starting at 1.
 func mapping(own int, ranges []idRange) []string {
 	args := []string{"0", strconv.Itoa(own), "1"}
 	next := 1

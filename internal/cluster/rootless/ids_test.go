@@ -44,8 +44,8 @@ func TestHierarchies(t *testing.T) {
 	}
 }
 
-// TestProcessIsNotMistaken: a PID that is used again belongs to another process.
-func TestProcessIsNotMistaken(t *testing.T) {
+// TestReusedPIDIsDetected: a PID that is used again belongs to another process.
+func TestReusedPIDIsDetected(t *testing.T) {
 	p, err := processOf(os.Getpid())
 	if err != nil || !p.alive() {
 		t.Fatalf("this process is not alive: %v", err)

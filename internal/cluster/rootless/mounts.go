@@ -59,7 +59,7 @@ func prepareMounts(c Config) error {
 			return err
 		}
 	}
-	if _, err := os.Stat("/etc/kubernetes"); err == nil { // hide the static pod manifests of the host's root
+	if _, err := os.Stat("/etc/kubernetes"); err == nil { // hide the host's static pod manifests
 		if err := mount("tmpfs", "/etc/kubernetes", "tmpfs", "mode=755"); err != nil {
 			return err
 		}
@@ -67,9 +67,9 @@ func prepareMounts(c Config) error {
 	return errors.Join(resolver.expose(), mountCgroups())
 }
 
-// makePrivate replaces a directory with a writable tmpfs that has symlinks to the original entries, except the entries
-// listed in "own". The entry that contains the path "keep" is bind-mounted instead, because that path must not contain
-// a symlink.
+// makePrivate mounts a writable tmpfs over path, and fills it with symlinks to the directory's original entries.
+// Entries named in the "own" argument are left out. The "keep" argument is a path that must stay free of symlinks, so
+// the entry that contains it is bind-mounted instead.
 func makePrivate(path string, own []string, keep string) error {
 	behind := filepath.Join(original, path)
 	if err := os.MkdirAll(behind, 0o755); err != nil {
@@ -78,8 +78,8 @@ func makePrivate(path string, own []string, keep string) error {
 	if err := unix.Mount(path, behind, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", behind, err)
 	}
-	// Make the bind mount private. Otherwise the tmpfs that is mounted over path below would propagate to the bind
-	// mount and hide the original entries.
+	// Make the bind mount private. Otherwise the tmpfs mounted in the next step would propagate to the bind mount and
+	// hide the original entries.
 	if err := unix.Mount("", behind, "", unix.MS_PRIVATE|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("make %s a private mount: %w", behind, err)
 	}

@@ -22,8 +22,8 @@ type Config struct {
 	// Run is the host directory that is mounted at /run/proa inside the namespaces. Its contents do not outlive the
 	// namespaces.
 	Run string `json:"run"`
-	// APIPort is forwarded from the host, like the NodePorts. Zero means no network, which suffices for commands that
-	// only use files.
+	// APIPort is the API server port to forward from the host, along with the NodePorts. If it is 0, no network is set
+	// up, which is enough for commands that only access files.
 	APIPort  int      `json:"apiPort"`
 	User     int      `json:"user"` // the user's ID on the host
 	Lifetime Lifetime `json:"lifetime"`
@@ -112,8 +112,8 @@ func (c Config) create(ctx context.Context) (r record, err error) {
 	if err := mapIDs(first.Process.Pid); err != nil {
 		return r, err
 	}
-	// Create the other namespaces only now that the IDs are mapped. The kernel assigns a new network namespace's files
-	// to the root of its user namespace, so that root user must already exist.
+	// Create the other namespaces after mapping the IDs. The kernel makes the user namespace's UID 0 the owner of a new
+	// network namespace's files, so UID 0 must already be mapped.
 	pid, err := c.startHolder(first.Process.Pid)
 	if err != nil {
 		return r, err

@@ -73,7 +73,7 @@ func startPasta(ctx context.Context, holder int, arguments []string) error {
 	return nil
 }
 
-// pastaArguments returns pasta's flags, which keep pods from reaching services on the host's loopback addresses.
+// pastaArguments returns the arguments for pasta(1). They disable access from pods to the host's loopback addresses.
 func pastaArguments(apiPort int, pidFile string) []string {
 	return []string{
 		"--config-net", "--quiet", "--no-map-gw", "--no-netns-quit", "--pid", pidFile,

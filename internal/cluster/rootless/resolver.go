@@ -20,9 +20,13 @@ const resolverPath = "/etc/resolv.conf"
 // rather than the file, because network managers replace the file whenever the host changes networks.
 type resolver struct {
 	target string // resolverPath on the host, with symbolic links resolved
-	file   string // the file to use; differs from target if target is systemd-resolved's stub, which the namespace cannot reach
-	dir    int    // open descriptor of the directory that contains the file, or -1
-	copied []byte // the file's content if it is directly in /run, which cannot be bind-mounted back
+	// file is the resolv.conf to use. It equals target, unless target lists systemd-resolved's stub resolver, which is
+	// unreachable from the rootless network namespace.
+	file string
+	dir  int // open descriptor of the directory that contains the file, or -1
+	// copied holds the content of a resolv.conf that is directly in /run. Such a file is copied, because bind-mounting
+	// its directory would hide the new /run.
+	copied []byte
 }
 
 // openResolver locates the host's resolv.conf. It must be called before a tmpfs is mounted over /run.
@@ -52,7 +56,7 @@ func (r resolver) close() {
 	}
 }
 
-// expose makes resolverPath lead to the host's file, after /run was replaced.
+// expose makes the host's resolv.conf available at /etc/resolv.conf again, after a tmpfs was mounted over /run.
 func (r resolver) expose() error {
 	if r.copied != nil {
 		return os.WriteFile(r.file, r.copied, 0o644)

@@ -25,7 +25,7 @@ func ManagedBySystemd() bool {
 }
 
 // InScope wraps command to run in a systemd user scope with delegated cgroups. Without systemd, it returns command
-// unchanged. When the user manager exits, it stops the given service unit before the scope, so that the server can stop
+// unchanged. The scope is ordered so that at shutdown systemd stops the given service first, which lets the server stop
 // its containers gracefully.
 func InScope(command []string, service string) []string {
 	if !ManagedBySystemd() {

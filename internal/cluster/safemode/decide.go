@@ -55,15 +55,14 @@ const (
 	// crashMemory is how long a crash counts toward entering safe mode. It is long enough to detect a crash loop even
 	// if the user restarts the server manually.
 	crashMemory = time.Hour
-	// The number of crashes in a series after which safe mode pauses the suspected component, or all components if
-	// there is no suspect.
+	// Safe mode pauses a component after 2 crashes that are attributed to it. Otherwise it pauses all components after
+	// 3 crashes.
 	crashesWithSuspect, crashesWithout = 2, 3
 	// maxCrashes limits the crash history of a server that crashes even with everything paused.
 	maxCrashes = 10
 )
 
-// MaxStarts is the number of starts after which a server that always crashes has all its components paused by safe
-// mode.
+// MaxStarts is the maximum number of starts that a crash-looping server needs until safe mode has paused all components.
 const MaxStarts = crashesWithout + 2
 
 // after returns the next state, given that the current run has crashed.
@@ -120,8 +119,8 @@ func (s State) Pauses(component string) bool {
 	case Controllers:
 		return isController(component)
 	case "node-lifecycle-controller":
-		// Without this controller, a recovered node keeps its taints. Pause eviction too, so that the node keeps its
-		// pods.
+		// While the node lifecycle controller is paused, nothing removes the taints of a recovered node. Pause taint
+		// eviction too, so that the node's pods are not evicted.
 		return component == "taint-eviction-controller"
 	}
 	return false

@@ -6,7 +6,9 @@
 //	normal ──2 crashes with one suspect──▶ suspect paused ──another crash──▶ everything paused
 //	   └─────3 crashes otherwise───────────────────────────────────────────────▲
 //
-// Only Resume leaves safe mode. A death without evidence, such as kill -9, and a start that returns an error, do not
-// count. The state is in the run directory: a reboot and `proa down` discard it, because they also remove the
-// containers and network rules that a paused component relies on.
+// The server stays in safe mode until Resume is called. Startup errors do not count as crashes, nor do exits that leave
+// no evidence, such as kill -9.
+//
+// The safe mode state is stored in the run directory, so a reboot or `proa down` resets it. This is intended: both also
+// remove the containers and network rules, which a paused component could not recreate.
 package safemode

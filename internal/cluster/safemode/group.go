@@ -8,7 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Go runs the parts of a component in the errgroup. While safe mode pauses the component, they wait.
+// Go runs each of the given functions in the errgroup. If safe mode has paused the component, the functions do not
+// start until safe mode ends.
 func (g *Guard) Go(ctx context.Context, components *errgroup.Group, component string, parts ...func(context.Context) error) {
 	for _, run := range parts {
 		components.Go(func() error { return g.Run(ctx, component, run) })

@@ -7,19 +7,19 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// maxSuspects limits the number of tracked component and object pairs. Above it, observe discards the pairs that
-// account for little of the memory growth.
+// maxSuspects limits how many (component, object) pairs are tracked as possible causes of memory growth. Above the
+// limit, the pairs that account for little growth are dropped.
 const maxSuspects = 1000
 
-// growth attributes the growth of the process's memory to the calls that were running meanwhile.
+// growth tracks which components and objects were being processed while the process's memory usage grew.
 type growth struct {
-	peak, total uint64 // bytes; total is the sum of all increases of peak
+	peak, total uint64 // peak resident size, and how much that peak has grown in total, in bytes
 	shares      map[Suspect]share
 }
 
 type share struct {
 	bytes uint64
-	since time.Time // the start of the first call that was seen
+	since time.Time // when the first observed call for this component and object started
 }
 
 // observe takes a sample: the resident bytes and the running calls.
@@ -51,8 +51,8 @@ func (g *growth) observe(resident uint64, calls []contain.Call, nameOf names) {
 	}
 }
 
-// suspect returns the component and object of the newest call that was running during most of the memory growth. Older
-// calls, such as an image pull, are less likely causes, because they were already running without harm.
+// suspect returns the component and object that most likely caused the memory growth. Among the calls that ran during most
+// of the growth, it picks the newest. Older calls, such as a long image pull, had already been running without harm.
 func (g *growth) suspect() (found Suspect) {
 	var newest time.Time
 	for suspect, s := range g.shares {

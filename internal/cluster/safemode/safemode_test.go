@@ -16,7 +16,7 @@ import (
 
 func controller(loop string) string { return map[string]string{"job": "job-controller"}[loop] }
 
-func TestWhatASeriesOfCrashesPauses(t *testing.T) {
+func TestRepeatedCrashesPauseComponents(t *testing.T) {
 	type run struct {
 		downtime, uptime time.Duration
 		suspect          string
@@ -77,7 +77,7 @@ func TestGrowthBlamesTheCallThatAccompaniedIt(t *testing.T) {
 	}
 }
 
-func TestAKillCountsOnlyIfTheServerWasLargeAndTheKernelHasKilled(t *testing.T) {
+func TestOnlyOOMKillOfLargeServerCountsAsCrash(t *testing.T) {
 	dir, nameOf := t.TempDir(), namesWith(controller)
 	w := &watchdog{Guard: &Guard{config: Config{Dir: dir, MemoryLimit: 8 << 30, Log: slog.Default()}, nameOf: nameOf}}
 	calls := []contain.Call{{Component: "job", Object: "a/big", Since: time.Now()}}

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// AddTo adds safe mode to a server's status, ahead of any other problem.
+// AddTo returns status with the safe mode details filled in, and a description of them prepended to status.Problem.
 func (s State) AddTo(status control.Status, l layout.Layout) control.Status {
 	if s.Paused == "" {
 		return status

@@ -8,11 +8,12 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// names maps the component name in a goroutine label (contain.ComponentLabel) to the component that safe mode can
-// pause, or to "".
+// names translates a goroutine's component label (contain.ComponentLabel) to a safe mode component name. It returns ""
+// if safe mode cannot pause that component.
 type names func(contained string) string
 
-// namesWith extends the given mapping for controllers to cover all other components.
+// namesWith returns a function that translates goroutine labels to safe mode component names. Labels that it does not
+// recognize are passed to the controller callback.
 func namesWith(controller func(loop string) string) names {
 	return func(contained string) string {
 		switch contained {

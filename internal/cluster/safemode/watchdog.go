@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// largeProcess is the resident size from which an OOM kill counts as a crash. A smaller server is assumed to be the
-	// victim of other processes.
+	// largeProcess is the minimum resident size at which an OOM kill counts as a server crash. Below it, other
+	// processes are assumed to have caused the memory shortage.
 	largeProcess = 256 << 20
-	// fastestGrowth is how many bytes a runaway goroutine can touch per second.
+	// fastestGrowth is the assumed maximum rate of memory growth, in bytes per second.
 	fastestGrowth = 4 << 30
 	// The bounds of the time between two samples.
 	minInterval, maxInterval = 20 * time.Millisecond, time.Second

@@ -9,9 +9,9 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// TestClustersOfMachine: a cluster that runs, one that systemd starts at boot, one that is
+// TestListClustersOnHost: a cluster that runs, one that systemd starts at boot, one that is
 // both, and the default one are each found once.
-func TestClustersOfMachine(t *testing.T) {
+func TestListClustersOnHost(t *testing.T) {
 	run, units, want := t.TempDir(), t.TempDir(), []string{layout.DefaultData}
 	for _, c := range []struct {
 		name           string

@@ -63,14 +63,14 @@ func (s Unit) Available() bool {
 	return systemd.Manages()
 }
 
-// systemctl runs a command of systemctl(1) for the manager that has the unit.
+// systemctl runs systemctl(1) against the unit's systemd instance (system or user).
 func (s Unit) systemctl(ctx context.Context, args ...string) (string, error) {
 	return s.manager.Systemctl(ctx, args...)
 }
 
 // Log returns the command or file that shows the server's log.
 func (s Unit) Log() string {
-	if s.manager == systemd.User { // the user may have no journal, or no permission to read it
+	if s.manager == systemd.User { // use the log file, because the user's journal may be missing or unreadable
 		return s.layout.ServerLog()
 	}
 	return "journalctl -u " + s.shortName()

@@ -100,8 +100,8 @@ func TestUnitHasTheFlagsOfTheLastStart(t *testing.T) {
 	expect("/bin/b", other, other)
 }
 
-// TestUsersUnitStays: a unit that somebody has written is used, never replaced.
-func TestUsersUnitStays(t *testing.T) {
+// TestUserWrittenUnitIsPreserved: a unit that somebody has written is used, never replaced.
+func TestUserWrittenUnitIsPreserved(t *testing.T) {
 	s := testService(t, layout.DefaultData)
 	const own = "[Service]\nExecStart=/usr/local/bin/proa server\n"
 	if err := os.WriteFile(s.path(), []byte(own), 0o644); err != nil {

@@ -26,11 +26,12 @@ func (s Unit) unitFile(binary string, args []string) (string, error) {
 		of = userUnit(binary)
 	}
 	data, conditions := escapeSpecifiers(s.layout.Data), of.conditions
-	// Make systemd skip the start if the data directory is empty. It is then a mount point whose disk is not mounted,
-	// and the server would create a new cluster in place of the one on that disk.
+	// Make systemd skip the start if the data directory is empty, which means that its disk is not mounted. Otherwise
+	// the server would create a new cluster in the empty mount point.
 	if s.layout.Data == layout.DefaultData {
 		conditions += "ConditionPathExists=|!" + data + "\nConditionDirectoryNotEmpty=|" + data + "\n"
-	} else { // a custom directory must also exist; one below /tmp disappears at reboot
+	} else {
+		// Also skip the start if a custom data directory is missing, for example because a reboot cleared /tmp.
 		conditions += "ConditionDirectoryNotEmpty=" + data + "\n"
 	}
 	return fmt.Sprintf(`%s: proa up puts it into %s, proa down removes it there.
@@ -66,8 +67,8 @@ type unitKind struct {
 	wantedBy   string
 }
 
-// memoryLimits protect the host from a server whose memory grows faster than its watchdog can react. They apply neither
-// to proa-keeper nor to containers, which leave the unit's cgroup and set their own OOM scores.
+// memoryLimits protect the host if the server's memory grows faster than its watchdog can react. proa-keeper and the
+// containers are not affected, because they leave the unit's cgroup and set their own OOM scores.
 const memoryLimits = "MemoryMax=90%\nOOMScoreAdjust=" + memory.OOMScoreAdjust + "\n"
 
 func systemUnit(data string) unitKind {
@@ -80,8 +81,8 @@ func systemUnit(data string) unitKind {
 	}
 }
 
-// userUnit describes a unit that starts with the user manager: at boot if lingering is enabled, otherwise at first
-// login. The unit may outlive the package that installed the binary, so it checks that the binary exists.
+// userUnit returns the settings of a systemd user unit. The unit starts at boot if lingering is enabled, and otherwise
+// at first login. It is skipped if the binary is missing, because uninstalling proa may leave the unit behind.
 func userUnit(binary string) unitKind {
 	return unitKind{
 		dir:        "~/.config/systemd/user",
@@ -91,7 +92,8 @@ func userUnit(binary string) unitKind {
 	}
 }
 
-// escapeSpecifiers escapes systemd specifiers in a value that is not split into words.
+// escapeSpecifiers escapes "%" for a systemd unit file. It adds no quotes, so it is only for settings that systemd does
+// not split at spaces.
 func escapeSpecifiers(value string) string { return strings.ReplaceAll(value, "%", "%%") }
 
 // install writes the unit file unless an identical one exists.
@@ -111,7 +113,8 @@ func (s Unit) install(binary string, args []string) error {
 		return err
 	}
 	if len(old) == 0 && s.manager == systemd.System {
-		old, _ = os.ReadFile(filepath.Join(packageUnits, s.Name)) // an identical packaged unit needs no override
+		// Compare with the unit from the OS package. If that is identical, no unit file needs to be written.
+		old, _ = os.ReadFile(filepath.Join(packageUnits, s.Name))
 	}
 	if string(old) == text {
 		return nil

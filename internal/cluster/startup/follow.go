@@ -56,8 +56,8 @@ const stageLimit = 10 * time.Minute
 // ErrExited means that the server exited during startup without reporting a reason.
 var ErrExited = errors.New("the server exited before its node was Ready")
 
-// AwaitReady waits for a server that another command or systemd has started, as long as its
-// start makes progress.
+// AwaitReady waits until a server that is already starting becomes ready. It fails if the server exits, or if a startup
+// stage takes too long.
 func AwaitReady(ctx context.Context, progress io.Writer, client *control.Client) (control.Status, error) {
 	stage, since := "", time.Now()
 	for {

@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// TestAServerThatEndsWhileItStarts is watched by `proa up`, which has to say more than that proa does not run.
-func TestAServerThatEndsWhileItStarts(t *testing.T) {
+// TestServerExitsDuringStartup is watched by `proa up`, which has to say more than that proa does not run.
+func TestServerExitsDuringStartup(t *testing.T) {
 	client := control.Dial(filepath.Join(t.TempDir(), "nobody"))
 	if _, err := AwaitReady(t.Context(), io.Discard, client); !errors.Is(err, ErrExited) {
 		t.Errorf("got %v, want %v", err, ErrExited)

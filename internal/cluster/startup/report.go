@@ -13,9 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
-// FDEnv names the variable with the descriptor to which a server writes the progress
-// of its start: a line "stage: …" for each stage, then "ready" or "error: …". Lines of an
-// error message are separated by lineBreak.
+// FDEnv is the environment variable that holds the file descriptor for a server's startup progress. The server writes a
+// line "stage: …" for each stage, then "ready" or "error: …". Newlines in an error message are replaced with lineBreak.
 const (
 	FDEnv     = "PROA_PROGRESS_FD"
 	lineBreak = "\x1e" // ASCII's record separator
@@ -50,8 +49,8 @@ func Reporter(l layout.Layout) func(line string) {
 	}
 }
 
-// progressTo returns the pipe from the `proa up` that started this process, or a connection
-// to the `proa up` that had systemd start it; nil if there is neither.
+// progressTo returns the writer for sending startup progress to a waiting `proa up`, or nil if there is none. The
+// writer is an inherited pipe or, under systemd, a unix socket.
 func progressTo(l layout.Layout) io.WriteCloser {
 	var fd uintptr
 	if _, err := fmt.Sscan(os.Getenv(FDEnv), &fd); err == nil {

@@ -37,8 +37,8 @@ type awaitedPod struct {
 	Moved     bool `json:"moved"`     // the pod ran on another node, and may not fit on this one
 }
 
-// awaitedFile returns the file that lists the awaited pods. The file exists until AwaitPods has returned for the first
-// time.
+// awaitedFile returns the file that lists the pods to wait for after a cluster is copied. AwaitPods deletes it when the
+// wait is over.
 func awaitedFile(l layout.Layout) string { return filepath.Join(l.Node(), "template-pods.json") }
 
 func (a awaited) save(l layout.Layout) error {
@@ -74,15 +74,16 @@ func hasCondition(pod *v1.Pod, kind v1.PodConditionType, status v1.ConditionStat
 	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == kind && c.Status == status })
 }
 
-// lacksImage reports whether the pod cannot get an image. This happens to imported images when the template is a
-// backup, which contains no images.
+// lacksImage reports whether one of the pod's images cannot be pulled. This happens when a cluster with locally
+// imported images is copied from a backup, because backups contain no images.
 func lacksImage(pod *v1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s v1.ContainerStatus) bool {
 		return s.State.Waiting != nil && slices.Contains([]string{"ImagePullBackOff", "ErrImageNeverPull"}, s.State.Waiting.Reason)
 	})
 }
 
-// pending names the awaited pods that are still starting, and those that have failed, lack an image or do not fit on the node.
+// pending returns the names of the awaited pods that are not ready yet. A pod is stuck, rather than starting, if it has
+// failed, lacks an image or does not fit on the node.
 func (a awaited) pending(pods []v1.Pod, endpointSlices []discoveryv1.EndpointSlice) (starting, stuck []string) {
 	endpoints := map[types.UID]int{}
 	for i := range endpointSlices {
@@ -101,9 +102,9 @@ func (a awaited) pending(pods []v1.Pod, endpointSlices []discoveryv1.EndpointSli
 	return starting, stuck
 }
 
-// AwaitPods waits until the pods that were Ready in the source cluster are Ready in a newly created copy of it, and are
-// endpoints of their Services, so that webhooks work. It prints a warning for pods that do not become Ready. For any
-// other cluster it returns immediately.
+// AwaitPods waits for the pods of a newly copied cluster; for any other cluster it returns immediately. Each pod that
+// was Ready in the source cluster must become Ready and appear in its Services' endpoints, so that webhooks work.
+// AwaitPods prints a warning for pods that do not.
 func AwaitPods(ctx context.Context, progress io.Writer, l layout.Layout) error {
 	var a awaited
 	if !fspath.Exists(awaitedFile(l)) {

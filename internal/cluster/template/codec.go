@@ -88,8 +88,9 @@ func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, e
 	return all, nil
 }
 
-// encode serializes the objects into the values map, which is indexed by etcd key. It deletes the keys of removed
-// objects, and all keys outside the API's prefix: the template's ID, keyring, credentials and servers.
+// encode serializes the objects into the values map, which is indexed by etcd key, and deletes the keys of removed
+// objects. It also deletes all keys outside the Kubernetes API prefix, which hold the source cluster's ID, keyring,
+// credentials and server list.
 func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {
 		return !strings.HasPrefix(key, registry.Prefix+"/") || c.transformer(key) != nil

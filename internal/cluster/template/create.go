@@ -25,8 +25,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// Create makes the data directory a copy of c.Template, unless that is unset or the directory already is such a copy.
-// If the process is killed, an incomplete copy cannot be started, and Create can be called again.
+// Create copies the cluster given by --from into the data directory. It does nothing if --from is unset or the copy
+// already exists. If Create is interrupted, the incomplete copy cannot be started, and Create can be called again.
 func Create(ctx context.Context, progress io.Writer, c config.Config) error {
 	if c.Template.From == "" {
 		return nil
@@ -66,7 +66,7 @@ func checkTarget(l, from layout.Layout) (exists bool, err error) {
 	case config.PeekCluster(l).Template == from.Data:
 		return true, nil
 	case l.HoldsCluster():
-		return false, fmt.Errorf("%s already holds a cluster that is not a copy of it: choose another --name, or delete that cluster with `proa down --purge%s`", l.Data, datadir.Flag(l.Data))
+		return false, fmt.Errorf("%s already holds a cluster that is not a copy of this template: choose another --name, or delete that cluster with `proa down --purge%s`", l.Data, datadir.Flag(l.Data))
 	}
 	unknown, err := l.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
@@ -75,8 +75,8 @@ func checkTarget(l, from layout.Layout) (exists bool, err error) {
 	return false, err
 }
 
-// resume finishes an interrupted move of the staged files into the data directory. Only then does cluster.json show
-// whether the cluster is a copy.
+// resume finishes an interrupted move of the staged files into the data directory. It must be called before IsCopy,
+// because cluster.json may not be in place yet.
 func resume(ctx context.Context, l layout.Layout) error {
 	if !backup.Installing(l) {
 		return nil
@@ -176,7 +176,7 @@ func copyImages(ctx context.Context, src *source, l layout.Layout) error {
 		return err
 	}
 	if !fspath.Exists(src.Cluster()) {
-		return errors.New("it was deleted while it was being copied")
+		return errors.New("the source cluster was deleted while it was being copied")
 	}
 	return nil
 }

@@ -4,9 +4,9 @@
 //	stopped cluster ── its files ─────┼─▶ staging directory ─▶ new keys, edited objects ─▶ backup.Install
 //	backup file ──────────────────────┘
 //
-// A copy is another cluster: it has its own ID and keys, one node and an embedded etcd. It keeps the template's node
-// name and address ranges, because objects refer to them, so its server runs in dedicated namespaces (see package
-// enclave) to avoid address conflicts. The template is only read.
+// A copy is an independent cluster with its own ID and keys, one node and an embedded etcd. The source cluster (the
+// template) is never modified. The copy keeps the template's node name and address ranges, because API objects refer to
+// them. To avoid address conflicts, it runs in dedicated namespaces (see package enclave).
 //
-// The rules for objects are pure functions in rules.go and volumes.go.
+// The pure functions in rules.go and volumes.go rewrite the API objects for the copied cluster.
 package template

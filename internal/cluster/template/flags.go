@@ -13,12 +13,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// inheritedFlags are the flags that a copy inherits, because they affect whether its pods can run. Most other flags
-// name the template's own ports or files.
+// inheritedFlags are the flags that a copied cluster inherits from its source, because they affect whether its pods can
+// run. Most other flags refer to ports or files that belong to the source cluster.
 var inheritedFlags = []string{"controllers", "eviction-hard", "max-pods"}
 
-// Flags returns the flags that a copied cluster inherits from its source, unless the copy has already saved its own. It
-// returns an error if the caller is not the host's root, which running a copy requires.
+// Flags returns the flags that a copied cluster inherits from its source, or nil if the copy already has saved flags.
+// It returns an error for unprivileged and rootless callers, because running a copy requires root.
 func Flags(c config.Config) (settings.Values, error) {
 	if c.Template.From == "" {
 		return nil, nil
@@ -37,15 +37,15 @@ func Flags(c config.Config) (settings.Values, error) {
 	return saved.Only(func(name string) bool { return slices.Contains(inheritedFlags, name) }), nil
 }
 
-// checkFlags rejects the settings with which a copy could share state with its template.
+// checkFlags rejects flags that could make a copied cluster share state with its source.
 func checkFlags(c config.Config) error {
 	switch {
 	case c.APIOnly || c.Nodes > 1:
-		return errors.New("a copy has exactly one node: leave out --api-only and --nodes")
+		return errors.New("a copied cluster has exactly one node: leave out --api-only and --nodes")
 	case len(c.Etcd.Endpoints) > 0:
-		return errors.New("a copy uses the embedded etcd: leave out --etcd-servers")
+		return errors.New("a copied cluster uses the embedded etcd: leave out --etcd-servers")
 	case config.RuntimeSocket(c.CRISocket) != "" || filepath.IsAbs(c.CNI.ConfDir):
-		return errors.New("a copy uses the built-in runtime and network: leave out --container-runtime-endpoint and --cni-conf-dir")
+		return errors.New("a copied cluster uses the built-in runtime and network: leave out --container-runtime-endpoint and --cni-conf-dir")
 	}
 	return nil
 }

@@ -33,7 +33,8 @@ func adapt(all objects, node, storage string) {
 			resetPod(o, node)
 		case *v1.PersistentVolume:
 			moveVolume(o, storage)
-		case *coordinationv1.Lease: // release the Lease, so that the restarted operator need not wait for it to expire
+		case *coordinationv1.Lease:
+			// Release the Lease, so that leader election in the copied cluster need not wait for it to expire.
 			o.Spec.HolderIdentity = nil
 		default:
 			resetReadiness(o)
@@ -67,8 +68,9 @@ func hasEnded(pod *v1.Pod) bool {
 	return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
 }
 
-// resetPod makes a pod start again, unless it has ended. A pod from another node has its nodeName cleared instead of
-// being deleted, because creating a replacement may need a webhook that is not running yet.
+// resetPod resets a non-terminal pod to Pending, so that it starts again in the copied cluster. A pod on another node
+// gets its nodeName cleared for rescheduling. It is not deleted, because creating a replacement may need a webhook that
+// is not running yet.
 func resetPod(pod *v1.Pod, node string) {
 	if hasEnded(pod) {
 		return
@@ -88,8 +90,8 @@ func resetPod(pod *v1.Pod, node string) {
 	}
 }
 
-// resetReadiness clears an object's ready counts and pod endpoints, so that clients do not see stale readiness before
-// the controllers update it.
+// resetReadiness zeroes a workload's ready replica counts, and removes pods from Endpoints and EndpointSlices.
+// Otherwise clients would see stale readiness until the controllers catch up.
 func resetReadiness(object runtime.Object) {
 	switch o := object.(type) {
 	case *appsv1.Deployment:

@@ -34,8 +34,8 @@ func Inside(l layout.Layout, f func() error) error {
 	return e.Do(f)
 }
 
-// Enter re-executes this process, with additional arguments, in the dedicated namespaces of a copied cluster. It
-// returns nil if the cluster is not a copy or the process is already in those namespaces.
+// Enter re-executes this process in the dedicated namespaces of a cluster that was created with --from, appending the
+// given arguments. It does nothing for other clusters, or if the process is already in those namespaces.
 func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 	if err := resume(ctx, l); err != nil || !IsCopy(l) {
 		return err

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// settleTimeout bounds the wait for a template that is starting or stopping.
+	// settleTimeout limits the wait for the source cluster to finish starting or stopping.
 	settleTimeout = 2 * time.Minute
 	pollInterval  = 20 * time.Millisecond
 )
@@ -63,7 +63,7 @@ func openSource(ctx context.Context, l layout.Layout) (*source, error) {
 	case !l.HoldsCluster():
 		return nil, fmt.Errorf("%s holds no cluster", l.Data)
 	case info.Sys().(*syscall.Stat_t).Uid != 0 && fspath.Exists(l.UserRun()):
-		return nil, errors.New("it is a rootless cluster, whose files have other owners outside its user namespace: copy a file of `proa backup --volumes` instead")
+		return nil, errors.New("the source is a rootless cluster, whose files have different owners outside its user namespace: run `proa backup --volumes` and pass that file to --from")
 	}
 	if s.lock, err = awaitSettled(ctx, l); err == nil {
 		err = s.check()
@@ -86,7 +86,7 @@ func awaitSettled(ctx context.Context, l layout.Layout) (lock *os.File, err erro
 	if lock, err = os.Open(l.Node()); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("it is neither ready nor stopped: see `proa status%s`", datadir.Flag(l.Data)))
+	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("the source cluster is neither ready nor stopped: see `proa status%s`", datadir.Flag(l.Data)))
 	defer cancel()
 	client := control.Dial(l.Control())
 	for filelock.TryLockShared(lock) != nil {
@@ -104,9 +104,9 @@ func (s *source) check() error {
 	case err != nil:
 		return err
 	case s.lock != nil && (backup.Installing(s.Layout) || !c.RanBefore(s.Layout) && c.Server == ""):
-		return fmt.Errorf("it is incomplete: run `proa up%s` first", datadir.Flag(s.Data))
+		return fmt.Errorf("the source cluster is incomplete: run `proa up%s` first", datadir.Flag(s.Data))
 	case s.lock != nil && c.EtcdPort != 0:
-		return errors.New("it is a stopped server that may be behind the cluster's other servers: start it, or copy a backup")
+		return errors.New("the source is a stopped server that may be behind the cluster's other servers: start it, or copy a backup")
 	}
 	return checkCopyable(c)
 }
@@ -114,16 +114,17 @@ func (s *source) check() error {
 func checkCopyable(c config.Cluster) error {
 	switch {
 	case c.Server != "":
-		return fmt.Errorf("it is an agent of the cluster at %s: copy a file of `proa backup --volumes` from a server", c.Server)
+		return fmt.Errorf("the source is an agent of the cluster at %s: run `proa backup --volumes` on a server and pass that file to --from", c.Server)
 	case c.Etcd != nil:
-		return errors.New("its objects are in an external etcd, and a template needs the embedded one")
+		return errors.New("the source cluster uses an external etcd, but only the embedded etcd can be copied")
 	case c.Runtime != "" || c.CNI.ConfDir != "":
-		return errors.New("it uses an external container runtime or CNI plugins, whose state a copy would share")
+		return errors.New("the source cluster uses an external container runtime or CNI plugins, whose state a copy would share")
 	}
 	return nil
 }
 
-// extract writes the settings and the volumes to dir, and the etcd snapshot unless the template is a stopped cluster.
+// extract writes the source's settings and volumes to dir. For a backup or a running cluster, it also writes an etcd
+// snapshot.
 func (s *source) extract(ctx context.Context, dir string) error {
 	switch {
 	case s.file != nil:
@@ -152,7 +153,7 @@ func (s *source) copyFiles(ctx context.Context, dir string, patterns ...string) 
 	return backup.CopyTrees(ctx, s.Data, dir, names...)
 }
 
-// copyEncryption copies the file of a saved --encryption-provider-config, as a backup does.
+// copyEncryption copies the source cluster's --encryption-provider-config file, if any, to its default path in dir.
 func (s *source) copyEncryption(dir string) error {
 	saved, err := settings.Load(settings.Path(s.Layout))
 	paths := saved["encryption-provider-config"]

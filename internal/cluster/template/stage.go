@@ -81,7 +81,7 @@ func stageIdentity(c config.Config, staging layout.Layout, template string) (con
 		return cluster, err
 	}
 	c.Layout = staging
-	return config.LoadCluster(c, nil) // applies --api-port, and rejects another node name or range
+	return config.LoadCluster(c, nil) // applies --api-port, and rejects changes to the node name or CIDRs
 }
 
 // stageKeys generates new keys for the copy, so that the copy and its source do not accept each other's credentials.
@@ -119,7 +119,7 @@ func stageSettings(c config.Config, staging layout.Layout) error {
 const maxListed = 5
 
 // stageVolumes creates an empty directory for each volume whose data is missing, as in a backup made without --volumes.
-// Unless share is true, it fails if the copy could write to volumes of its source.
+// It fails if the copied cluster could write to the source cluster's volumes, unless --share-host-volumes is set.
 func stageVolumes(all objects, node string, staging layout.Layout, share bool) (warnings []string, err error) {
 	if shared := sharedVolumes(all); len(shared) > 0 && !share {
 		return nil, fmt.Errorf("the copy would write to the template's data in volumes that cannot be copied: %s\n"+

@@ -19,8 +19,8 @@ func isLocalPath(volume *v1.PersistentVolume) bool {
 	return localpath.Directory(volume, layout.Layout{}.Storage()) != ""
 }
 
-// moveVolume points a local-path volume at its copy in the given storage directory. Any other volume gets the Retain
-// reclaim policy, because its data still belongs to the template.
+// moveVolume updates a local-path volume's path to the copied cluster's storage directory. Other volumes are not
+// copied, so they get the Retain reclaim policy to protect the source cluster's data.
 func moveVolume(volume *v1.PersistentVolume, storage string) {
 	if isLocalPath(volume) {
 		volume.Spec.Local.Path = localpath.Directory(volume, storage)
@@ -29,7 +29,7 @@ func moveVolume(volume *v1.PersistentVolume, storage string) {
 	}
 }
 
-// localVolumes returns the node's volumes of the built-in storage class, and describes those of other nodes.
+// localVolumes returns the local-path volumes on the given node, and a description of each one on another node.
 func localVolumes(all objects, node string) (own []*v1.PersistentVolume, elsewhere []string) {
 	nodes := slices.Collect(each[*v1.Node](all))
 	for volume := range each[*v1.PersistentVolume](all) {
@@ -70,7 +70,8 @@ func sharedVolumes(all objects) (shared []string) {
 	return shared
 }
 
-// futurePods returns the spec of the pods that an object runs or may create; it is empty if there are none.
+// futurePods returns the metadata and pod spec of a Pod or workload. It returns zero values if the object will run no
+// more pods.
 func futurePods(object runtime.Object) (metav1.ObjectMeta, v1.PodSpec) {
 	switch o := object.(type) {
 	case *v1.Pod:

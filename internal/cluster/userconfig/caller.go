@@ -23,8 +23,8 @@ func CallersFiles() []string {
 	return nil
 }
 
-// DroppedBySudo returns the value of a variable in the environment of the sudo that started this process. By default,
-// sudo does not pass it on, which would silently change the cluster that a command is for.
+// DroppedBySudo reads an environment variable from the parent process if that is sudo, and returns "" otherwise. sudo
+// strips variables such as PROA_CLUSTER by default, which could make a command silently use the wrong cluster.
 func DroppedBySudo(variable string) string {
 	parent := os.Getppid()
 	if p, err := procstat.Read(parent); err != nil || p.Name != "sudo" {

@@ -71,8 +71,8 @@ func Print(ctx context.Context, out io.Writer, c config.Config) error {
 	return err
 }
 
-// clusterFile reports whether path is the kubeconfig in a cluster's data directory, which the
-// server overwrites at every start.
+// clusterFile reports whether path is the kubeconfig in a cluster's data directory. The server overwrites that file at
+// every start.
 func clusterFile(path string) bool {
 	return filepath.Base(path) == "kubeconfig" && fspath.Exists(layout.Layout{Data: filepath.Dir(path)}.Cluster())
 }
@@ -90,8 +90,8 @@ func addContext(ctx context.Context, c config.Config, path string, unattended bo
 	return kubeconfig.Add(ctx, path, access, contextNames(c.Layout, path == c.Kubeconfig), owner)
 }
 
-// contextNames returns the names to try for the cluster's context, in order of preference. If named is true, the file
-// was given by --kubeconfig, and an unnamed cluster tries plain "proa" first.
+// contextNames returns the candidate names for the cluster's kubeconfig context, in order of preference. The boolean
+// reports whether --kubeconfig was given; if so, a cluster without a name prefers the context name "proa".
 func contextNames(l layout.Layout, named bool) []string {
 	if name := datadir.NameOf(l.Data); name != "" && name != datadir.DefaultName {
 		return []string{"proa-" + name, "proa-" + l.ID}
@@ -151,8 +151,8 @@ func RemoveContexts(ctx context.Context, out, progress io.Writer, l layout.Layou
 	}
 }
 
-// Share adds the cluster to the file that --kubeconfig names, if it names one. The server calls it unattended, so it
-// never replaces a revoked credential.
+// Share adds the cluster to the --kubeconfig file, if that flag is set. It never replaces a revoked credential, because
+// it runs automatically in the server rather than at a user's request.
 func Share(ctx context.Context, c config.Config) error { return share(ctx, c, true) }
 
 func share(ctx context.Context, c config.Config, unattended bool) error {

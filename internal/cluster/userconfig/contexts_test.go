@@ -73,8 +73,8 @@ func TestAccessOfSudoUser(t *testing.T) {
 	}
 }
 
-// TestClustersOwnFileStays: $KUBECONFIG may name the file that a cluster writes itself.
-func TestClustersOwnFileStays(t *testing.T) {
+// TestDataDirectoryKubeconfigIsNotModified: $KUBECONFIG may name the file that a cluster writes itself.
+func TestDataDirectoryKubeconfigIsNotModified(t *testing.T) {
 	l := ownFile(t, "a")
 	t.Setenv("SUDO_UID", "1")
 	t.Setenv("KUBECONFIG", l.Kubeconfig())

@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// ErrPending means that a credential was issued, but the cluster does not know it yet.
-var ErrPending = errors.New("the credential works once this server runs with a quorum")
+// ErrPending means that a credential was issued, but is not accepted yet because it has not reached etcd.
+var ErrPending = errors.New("the credential will not work until this server is running with a quorum")
 
 // AdminRequest returns the request for an administrator's credential.
 func AdminRequest() users.Request {
@@ -47,7 +47,8 @@ func adminAccess(ctx context.Context, c config.Config, path string, unattended b
 		r.Kubeconfig, r.Unattended = path, unattended
 		switch access, err := Issue(ctx, c.Layout, r); {
 		case errors.Is(err, control.ErrOldServer):
-		case errors.Is(err, ErrPending): // the credential will work later; `proa up` reports the server's problem
+		case errors.Is(err, ErrPending):
+			// The credential will work once the server has a quorum. `proa up` reports that problem separately.
 			return access, nil
 		default:
 			return access, err

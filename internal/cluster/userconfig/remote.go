@@ -15,9 +15,9 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// ServerURLs returns the API server URLs for a kubeconfig that is used on other hosts. If named is set, the result is
-// only that server. Otherwise it has a URL for each HOST:PORT in the list. The local argument is this host's API server
-// URL.
+// ServerURLs returns the API server URLs to put in a kubeconfig for other hosts. If the user specified a server
+// ("named"), only its URL is returned. Otherwise there is one URL per HOST:PORT in "all". Defaults are taken from
+// "local", the URL of this host's API server.
 func ServerURLs(local, named string, all []string) (urls []string, err error) {
 	if named != "" {
 		u, err := completeURL(local, named)
@@ -80,8 +80,8 @@ func ExternalURL(local string) (string, error) {
 	return u.String(), nil
 }
 
-// Remote returns a kubeconfig with a context for each URL. Serving certificates are verified against the name that all
-// servers share, regardless of the URL.
+// Remote returns a kubeconfig with a context for each URL. It sets tls-server-name to a name that is in every server's
+// certificate, so verification does not depend on the URL.
 func Remote(access kubeconfig.Access, urls []string) ([]byte, error) {
 	config := clientcmdapi.NewConfig()
 	config.CurrentContext = "proa"

@@ -49,8 +49,8 @@ func UseOwnContext(l layout.Layout, args []string) ([]string, error) {
 	return args, nil
 }
 
-// OwnContext points $KUBECONFIG at the user's own file, for users who may not read the cluster's.
-// It returns the context that `sudo proa up` has added there; "" if it is the current one.
+// OwnContext sets $KUBECONFIG to the user's own kubeconfig, for users who cannot read the one in the data directory. It
+// returns the name of the context that `sudo proa up` added, or "" if that context is already current.
 func OwnContext(l layout.Layout) (string, error) {
 	user, _ := CallingUser()
 	path := user.Kubeconfig()

@@ -13,15 +13,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Account is the account of a user of the command line.
+// Account is the OS user account of the person who runs proa.
 type Account struct {
 	name  string
 	Home  string
 	Owner kubeconfig.Owner
 }
 
-// CallingUser returns the user who invoked sudo, or else the user at the terminal. If there is
-// neither, as for a script or service of root, ok is false and p is the user of this process.
+// CallingUser returns the user who invoked sudo, or else the user of this process. ok is false if there is neither a
+// sudo user nor a terminal, as in a script or service that root runs.
 func CallingUser() (p Account, ok bool) {
 	id := cmp.Or(os.Getenv("SUDO_UID"), os.Getenv("PKEXEC_UID"))
 	if name := os.Getenv("DOAS_USER"); id == "" && name != "" {

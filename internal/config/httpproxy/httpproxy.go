@@ -46,7 +46,7 @@ func (s Settings) WithEnvironment() Settings {
 	return s
 }
 
-// InEnvironment reports whether HTTP_PROXY or HTTPS_PROXY is set, in either case, even to an empty value.
+// InEnvironment reports whether HTTP_PROXY, HTTPS_PROXY or a lowercase variant is set, even to an empty value.
 func InEnvironment() bool {
 	return slices.ContainsFunc([]string{"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"}, func(name string) bool {
 		_, set := os.LookupEnv(name)
@@ -94,7 +94,8 @@ func Parse(raw string) (*url.URL, error) {
 		raw = "http://" + raw
 	}
 	u, err := url.Parse(raw)
-	// An unescaped "/", "?" or "#" in a password makes the user name look like the host.
+	// Also reject an "@" after the host. It means that the password has an unescaped "/", "?" or "#", so the user name
+	// was parsed as the host.
 	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") ||
 		!slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme) {
 		return nil, errors.New("invalid proxy URL: want http://host:port (or https, socks5), with special characters in a password percent-encoded")

@@ -72,7 +72,7 @@ func (l Layout) HoldsCluster() bool {
 	return false
 }
 
-// DataDirs returns the data directories of the clusters in a RunDir.
+// DataDirs returns the data directory of each cluster that has a run directory under runDir, such as /run/proa.
 func DataDirs(runDir string) ([]string, error) {
 	links, err := filepath.Glob(filepath.Join(runDir, "*", "data"))
 	if err != nil {

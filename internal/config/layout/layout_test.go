@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestOneFolderIsOneCluster(t *testing.T) {
+func TestOneDirectoryIsOneCluster(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "d")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestMakeTwice(t *testing.T) {
 	}
 }
 
-func TestALinkOnTheWayToAFolderThatIsNotThereYet(t *testing.T) {
+func TestSymlinkInPathOfMissingDirectory(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Symlink(dir, filepath.Join(dir, "link")); err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func TestUnknownFiles(t *testing.T) {
 	expect("a cluster's folder")
 }
 
-func TestAnOlderReleaseRefusesANewerFormat(t *testing.T) {
+func TestOlderReleaseRejectsNewerFormat(t *testing.T) {
 	for _, known := range []Mark{{}, {Format: 1}, CurrentMark()} {
 		if err := known.Check("/d"); err != nil {
 			t.Errorf("%+v: %v", known, err)

@@ -104,16 +104,15 @@ func (l Layout) HasImageStore() bool {
 	return fspath.Exists(filepath.Join(l.Images(), "meta.db")) && fspath.Exists(filepath.Join(l.Images(), "content"))
 }
 
-// allowedInNew are the names that a data directory may have before it holds a cluster:
-// imported images, remains of a failed start, and lost+found of a new file system. Files
-// that end in .yaml are settings and allowed too.
+// allowedInNew lists the entries that may exist in a data directory before a cluster is created there, such as imported
+// images, leftovers of a failed start, and lost+found. Configuration files (*.yaml) are allowed too.
 var allowedInNew = []string{markerName, "images", "seccomp", "bin", "log", "pods", "node", "run", "lost+found", "snapshots", "replaced", "restore.unfinished", "restore.ready", "addons", "image-archives", "credential-providers", "sockets", "config.json", "credentials.json"}
 
 // UnknownFiles returns the unrecognized entries of a data directory that holds no cluster. If there are any, a cluster
 // must not be created in the directory.
 func (l Layout) UnknownFiles() ([]string, error) {
 	used := l.Used()
-	// A permission error is harmless, because the caller cannot modify the directory either.
+	// Report no unknown files on a permission error. That is safe, because the caller cannot modify the directory either.
 	if _, err := os.ReadFile(l.Cluster()); used && l.HoldsCluster() || errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	}

@@ -16,7 +16,7 @@ type Command struct {
 	Flags Values
 }
 
-// Arguments returns the command line for a cluster, secrets included.
+// Arguments returns the command-line arguments that start the cluster's server, including secret flags.
 func (c Command) Arguments(l layout.Layout) []string {
 	args := []string{c.Name, "--data-dir", l.Data}
 	for _, name := range c.Flags.Names() {

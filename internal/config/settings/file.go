@@ -58,7 +58,7 @@ func errorAt(line int, format string, args ...any) error {
 	return fmt.Errorf("line %d: %w", line, fmt.Errorf(format, args...))
 }
 
-// blankIndent matches the white space of lines without content, where the YAML parser rejects tabs.
+// blankIndent matches the indentation of blank and comment-only lines. The YAML parser rejects tabs even there.
 var blankIndent = regexp.MustCompile(`(?m)^[ \t]+(#|$)`)
 
 // readText returns the file in UTF-8 with Unix line endings.
@@ -135,8 +135,8 @@ var (
 	bareStar  = regexp.MustCompile(`(?m)^([^#"'\n]*[-:\[,])?[ \t]*\*`)
 )
 
-// syntaxError rewrites a YAML parser error. The parser omits the line number for line 1, and quotes values that look
-// like aliases, which could reveal a secret.
+// syntaxError rewrites a YAML parser error so that it always has a line number and never quotes a secret. The parser
+// omits the number for line 1, and quotes any value that starts with "*".
 func syntaxError(text []byte, err error) error {
 	lineOf := func(match []int) int { return 1 + bytes.Count(text[:match[0]], []byte("\n")) }
 	if match := tabIndent.FindIndex(text); match != nil {

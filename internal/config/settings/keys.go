@@ -71,7 +71,8 @@ func (f *File) resolve(path string) string {
 	return filepath.Join(f.dir, path)
 }
 
-// textsOf returns scalars as they are written, so that a label's value of 1.10 or "no" is not converted.
+// textsOf returns the values in a YAML node as literal strings. For example, the label values 1.10 and no are not
+// converted to 1.1 and false.
 func textsOf(flag *pflag.Flag, n *yaml.Node) (texts []string, err error) {
 	_, isList := flag.Value.(pflag.SliceValue)
 	flat := !slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return item.Kind != yaml.ScalarNode })

@@ -20,8 +20,8 @@ var recordedDefaults = map[string]string{
 // transient lists the server flags that apply to a single start and are never saved.
 var transient = []string{"server", "ca-hash", "api-only", "ephemeral-parent"}
 
-// protected lists the settings that --reset skips unless they are named explicitly, because resetting them would
-// disable encryption or orphan running pods.
+// protected lists the settings that a plain --reset keeps, because resetting them would disable encryption or orphan
+// running pods. They can still be reset by name.
 var protected = []string{"encryption-provider-config", "pod-encryption", "container-runtime-endpoint", "cni-conf-dir"}
 
 // All is the name that selects every setting in Inherit's reset list.

@@ -76,7 +76,7 @@ func ReplaceRegistries(l layout.Layout, text []byte) (previous []byte, err error
 	case usersOwn && text == nil:
 		return nil, nil
 	case usersOwn:
-		return nil, fmt.Errorf("the key %s would replace %s, which proa did not write: remove one of them", RegistriesKey, l.Registries())
+		return nil, fmt.Errorf("the key %s would replace %s, which proa did not write: remove the key or the file", RegistriesKey, l.Registries())
 	case text == nil:
 		return previous, fspath.RemoveIfExists(l.Registries())
 	}

@@ -47,7 +47,7 @@ items:
 {"apiVersion": "v1", "kind": "Nonsense", "metadata": {"name": "c"}}
 `
 
-func TestFolderIsKeptApplied(t *testing.T) {
+func TestDirectoryIsKeptApplied(t *testing.T) {
 	s := apitest.Start(t)
 	ctx, config := t.Context(), s.LoopbackConfig()
 	applier, err := NewApplier(config)
