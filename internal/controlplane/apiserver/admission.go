@@ -100,10 +100,10 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 	})...))
 }
 
-// withReinvocation wraps chain so that mutating plugins run again after a webhook or policy changes the object. A container
-// that a webhook injects then also gets the service account token mount and default limits. k8s.io/apiserver only reinvokes
-// registered plugins, so the whole chain is registered as one plugin.
+// withReinvocation wraps the admission chain so that mutating plugins run again after a webhook or policy changes the
+// object. For example, an injected sidecar then gets the service account token mount and default limits too.
 func withReinvocation(chain admission.Interface) (admission.Interface, error) {
+	// Register the whole chain as one plugin, because k8s.io/apiserver reinvokes only registered plugins.
 	const name = "chain"
 	plugins := admission.NewPlugins()
 	plugins.Register(name, func(io.Reader) (admission.Interface, error) { return chain, nil })

@@ -85,9 +85,9 @@ func (s *Server) resourceOfKind(kind schema.GroupVersionKind) (string, error) {
 	return "", fmt.Errorf("%s is not served", kind)
 }
 
-// skipWithout wraps a webhook or policy plugin so that it is skipped while the given informer is synced and has no
-// configuration objects. Even with nothing configured, the k8s.io/apiserver plugins copy every written object and delay the
-// server's first writes by up to 200 ms.
+// skipWithout wraps a webhook or policy plugin so that it is skipped while no webhooks or policies are configured, that
+// is, while the informer is synced and empty. An unconfigured k8s.io/apiserver plugin still has a cost: it copies every
+// written object and delays the server's first writes by up to 200 ms.
 func skipWithout(configurations cache.SharedIndexInformer, plugin admission.Interface) admission.Interface {
 	return whenNeeded{plugin, func() bool {
 		return !configurations.HasSynced() || len(configurations.GetStore().ListKeys()) > 0

@@ -46,7 +46,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func TestWhatAdmissionSetsOnAPod(t *testing.T) {
+func TestAdmissionMutatesPod(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()
 	makeDefaultAccount(t, s)
@@ -188,7 +188,7 @@ func TestAdmissionWebhook(t *testing.T) {
 
 // During shutdown the server serves only its own new requests, which in-flight ones depend on; the library recognizes
 // them by user agent. A write to a missing namespace would otherwise delay shutdown by ten seconds.
-func TestTheServersOwnRequestsAreServedToTheEnd(t *testing.T) {
+func TestLoopbackRequestsAreServedDuringShutdown(t *testing.T) {
 	if agent := new(apiserver.Server).LoopbackConfig().UserAgent; !strings.HasPrefix(agent, "kube-apiserver/") {
 		t.Errorf("user agent %s", agent)
 	}

@@ -137,7 +137,7 @@ func TestLocalAPIServices(t *testing.T) {
 }
 
 // Only the front proxy is trusted to send requests on behalf of other users.
-func TestRequestsOnBehalfOfOthers(t *testing.T) {
+func TestOnlyFrontProxyMaySetUserHeaders(t *testing.T) {
 	s := apitest.Start(t)
 	whoami := func(c *rest.Config) string {
 		c.WrapTransport = func(next http.RoundTripper) http.RoundTripper {

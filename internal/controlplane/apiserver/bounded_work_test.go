@@ -59,7 +59,7 @@ func TestQuantitiesAreBoundedInEveryEncoding(t *testing.T) {
 	}
 }
 
-func TestHugeGracePeriodEndsInTheFuture(t *testing.T) {
+func TestHugeGracePeriodDoesNotOverflow(t *testing.T) {
 	s := apitest.Start(t)
 	makeDefaultAccount(t, s)
 	admin := actAsAdmin(t, s)

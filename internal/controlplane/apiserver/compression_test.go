@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestNoCompressionOnOneMachine(t *testing.T) {
+func TestNoCompressionForLocalClients(t *testing.T) {
 	for _, c := range []struct{ client, server, path, want string }{
 		{"127.0.0.1:4000", "127.0.0.1", "/api/v1/pods", ""},
 		{"127.0.0.1:4000", "127.0.0.1", "/openapi/v2", "gzip"},

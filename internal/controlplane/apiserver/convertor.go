@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// patchConvertor is the convertor for strategic merge patches and the field manager. It strips managedFields from the
-// converted object, so that a patch need not decode and re-encode them; they make up most of a running pod's size. This
-// is safe because the field manager falls back to the stored managedFields when a request sets none.
+// patchConvertor is an ObjectConvertor that strips managedFields, for use by strategic merge patches and the field
+// manager. This speeds up patches, because managedFields make up most of a running pod's size. Nothing is lost: the
+// field manager falls back to the stored managedFields when the patched object has none.
 type patchConvertor struct{ runtime.ObjectConvertor }
 
 func (c patchConvertor) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {

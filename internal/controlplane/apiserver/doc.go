@@ -1,4 +1,5 @@
-// Package apiserver is the API server: k8s.io/apiserver wired for one process.
+// Package apiserver implements the Kubernetes API server on top of k8s.io/apiserver. It runs in the same process as the
+// other components.
 //
 // It takes requests over TLS and in process (LoopbackConfig) and serves the Kubernetes API
 // v1.37. All its state is in etcd.

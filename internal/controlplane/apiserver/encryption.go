@@ -46,9 +46,8 @@ func loadEncryption(ctx context.Context, file string, served []resource.Resource
 	return c, nil
 }
 
-// checkEncryptedResource rejects a resource name in the EncryptionConfiguration that cannot match any resource, because
-// such a typo would leave the intended resource in plaintext. Unknown groups that contain a dot are allowed: they may
-// belong to future custom resources.
+// checkEncryptedResource rejects unknown resource names in the EncryptionConfiguration, because a typo would leave the
+// intended resource in plaintext. It accepts an unknown API group with a dot in its name, which a CRD may define later.
 func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource) error {
 	const wildcard = "*"
 	if gr.Group == wildcard || gr == apiextensionsv1.Resource("customresourcedefinitions") {

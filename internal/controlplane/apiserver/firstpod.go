@@ -5,9 +5,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// prepareFirstPod speeds up the first pod patch by converting a typical pod in advance, which fills the unstructured
-// converter's field cache. Each insertion copies that cache, so filling it on demand would delay the first pod by 25
-// ms.
+// prepareFirstPod warms up the unstructured converter's field cache by converting a typical pod. The cache is
+// copy-on-write and slow to fill: without the warm-up, the first pod patch takes 25 ms longer.
 func prepareFirstPod() {
 	if fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(usualPod()); err == nil {
 		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &v1.Pod{})

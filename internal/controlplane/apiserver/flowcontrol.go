@@ -23,8 +23,8 @@ const (
 // newFlowControl returns the API Priority and Fairness dispatcher, with the given limit on concurrent requests.
 func (s *Server) newFlowControl(concurrency int) (flowcontrol.Interface, error) {
 	config := s.LoopbackConfig()
-	// Fail requests after shutdown. The dispatcher's status updates have no cancelable context and would otherwise keep
-	// retrying.
+	// Make this client's requests fail once the server has shut down. The flow control dispatcher updates status with a
+	// context that cannot be canceled, so it would otherwise keep retrying.
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
 			if err := s.lifetime.Err(); err != nil {

@@ -31,8 +31,8 @@ import (
 
 type addToScheme = func(*runtime.Scheme) error
 
-// groups lists the built-in API groups in the order of preference that discovery shows.
-// The order decides which of two groups "kubectl get events" refers to.
+// groups lists the built-in API groups in discovery order. If two groups have a resource of the same name, such as
+// "events", kubectl uses the first.
 var groups = []registry.Group{
 	{Name: "", Versions: []string{"v1"}, AddToScheme: []addToScheme{corev1.AddToScheme}},
 	{Name: "apiregistration.k8s.io", Versions: []string{"v1"}, AddToScheme: []addToScheme{registration.AddToScheme}},

@@ -18,8 +18,8 @@ func (s *Server) HandleImageRegistry(handler http.Handler) {
 	s.generic.Handler.NonGoRestfulMux.UnlistedHandlePrefix(ImageRegistryPath, http.StripPrefix(ImageRegistryPath, handler))
 }
 
-// orImagePull also treats image registry requests as long-running, which exempts layer downloads from the request
-// timeout and from priority and fairness limits.
+// orImagePull extends the longRunning check to also match image registry requests. This exempts layer downloads from
+// the request timeout and from priority and fairness limits.
 func orImagePull(longRunning request.LongRunningRequestCheck) request.LongRunningRequestCheck {
 	return func(r *http.Request, info *request.RequestInfo) bool {
 		return longRunning(r, info) || strings.HasPrefix(info.Path, ImageRegistryPath)

@@ -33,8 +33,8 @@ func (f storeInformers) Informer(r schema.GroupVersionResource) cache.SharedInde
 	return f.s.informer(r)
 }
 
-// Admission, authorization and flow control watch these groups and resources. Informers that read storage directly are
-// registered for them in advance, because client-go's factory would otherwise create informers that send API requests.
+// Admission, authorization and flow control watch these groups and resources. The server registers their informers up
+// front so that they read storage directly. client-go's default informers would send API requests instead.
 var (
 	chainGroups    = []string{"admissionregistration.k8s.io", "flowcontrol.apiserver.k8s.io", "rbac.authorization.k8s.io"}
 	chainResources = []string{"namespaces", "resourcequotas"}
@@ -104,8 +104,8 @@ func (s *Server) watchStore(resource string) *cache.ListWatch {
 				return nil, err
 			}
 			w, err := s.stores[resource].Watch(requestContext(ctx, ""), asked)
-			// Enforce the timeout, because a watch cache that has been replaced is freed only after its last watch
-			// ends.
+			// Stop the watch after TimeoutSeconds. Watch caches are sometimes replaced to free memory, and an endless
+			// watch would keep the old cache alive.
 			if err == nil && o.TimeoutSeconds != nil {
 				limited, cancel := context.WithTimeout(ctx, time.Duration(*o.TimeoutSeconds)*time.Second)
 				context.AfterFunc(limited, func() {

@@ -42,7 +42,8 @@ func (s *Server) SetKeys(ctx context.Context, k Keys) error {
 	if err := s.trust(k); err != nil {
 		return err
 	}
-	if err := s.SetServingCert(k.ServingCert, k.ServingKey); err != nil { // also reloads the client CAs
+	// SetServingCert also makes the TLS listener reload the client CAs.
+	if err := s.SetServingCert(k.ServingCert, k.ServingKey); err != nil {
 		return err
 	}
 	s.kubelet.SetTLS(k.Kubelet)
@@ -111,8 +112,8 @@ var _ dynamiccertificates.CAContentProvider = handshakeCAs{}
 
 func (handshakeCAs) Name() string { return "client-ca" }
 
-// AddListener does nothing. The CAs change only together with the serving certificate, and that change already notifies
-// the same listener.
+// AddListener does nothing. The CAs change only together with the serving certificate, so the listener already learns
+// of every change through servingCert.
 func (handshakeCAs) AddListener(dynamiccertificates.Listener) {}
 
 func (h handshakeCAs) CurrentCABundleContent() []byte {

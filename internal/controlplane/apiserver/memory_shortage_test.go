@@ -14,7 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-func TestRefuseInShortage(t *testing.T) {
+func TestRejectUnderMemoryPressure(t *testing.T) {
 	served := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 	longRunning := func(_ *http.Request, info *request.RequestInfo) bool { return info.Verb == "watch" }
 	short := true

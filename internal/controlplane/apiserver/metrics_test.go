@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// TestHistogramsAreNativeToo checks that Prometheus gets both forms of a histogram.
-func TestHistogramsAreNativeToo(t *testing.T) {
+// TestNativeHistograms checks that Prometheus gets both forms of a histogram.
+func TestNativeHistograms(t *testing.T) {
 	s := apitest.Start(t)
 	newKubectl(t, s).run("get", "namespaces")
 	families, err := legacyregistry.DefaultGatherer.Gather()

@@ -85,7 +85,7 @@ func TestNodeWritesOnlyItsOwnLocalVolumes(t *testing.T) {
 	other.expect("DELETE", path, "", "cannot delete")
 }
 
-func TestIdentitiesAroundNodesAreNarrow(t *testing.T) {
+func TestNodeServiceAndKubeletClientPermissions(t *testing.T) {
 	s := apitest.Start(t)
 	services, kubeletClient := actAs(t, s, "proa:node-services"), actAs(t, s, pki.KubeletClientUser)
 	services.expect("GET", volumesPath, "", "")

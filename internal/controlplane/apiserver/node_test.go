@@ -91,7 +91,7 @@ func bind(t *testing.T, s *apitest.Server, pod string) {
 	}
 }
 
-func TestWhatANodeAnswers(t *testing.T) {
+func TestSubresourcesServedByNode(t *testing.T) {
 	s, k := startNode(t)
 	contains(t, k.run("logs", "web", "--tail=3", "--timestamps"), "/containerLogs/default/web/c", "tailLines=3", "timestamps=true")
 	contains(t, k.stdin("hello", "exec", "-i", "web", "--", "echo", "a b"), "[echo a b]", "hello")
@@ -142,7 +142,7 @@ func TestGracefulDeletion(t *testing.T) {
 	}
 }
 
-func TestEvictionAsksTheBudget(t *testing.T) {
+func TestEvictionRespectsDisruptionBudget(t *testing.T) {
 	s, _ := startNode(t)
 	ctx := t.Context()
 	pods := s.Client.CoreV1().Pods("default")

@@ -197,7 +197,7 @@ func TestSignerPermissions(t *testing.T) {
 }
 
 // A host joins with a token and then has a regular node's permissions; its other components use a separate identity.
-func TestMachinesJoinByToken(t *testing.T) {
+func TestNodesJoinWithBootstrapToken(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()
 	keep := func(id string, change func(map[string]string)) {

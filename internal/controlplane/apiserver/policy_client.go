@@ -9,10 +9,9 @@ import (
 	"k8s.io/client-go/openapi"
 )
 
-// policyClient is the API client of the admission plugins. The mutating policy plugin fetches the OpenAPI index every
-// five seconds. Each fetch rebuilds all changed documents, which can take a fifth of the CPU time while many CRDs are
-// being created. This client therefore returns a cached index while CRDs keep changing, unless a
-// MutatingAdmissionPolicy exists.
+// policyClient is the API client of the admission plugins. It returns a cached OpenAPI index while CRDs are changing
+// and no MutatingAdmissionPolicy exists. The mutating policy plugin fetches the index every five seconds, and each
+// uncached fetch rebuilds all changed documents. That can take 20% of the CPU time while many CRDs are being created.
 type policyClient struct {
 	kubernetes.Interface
 	unsettled func() bool

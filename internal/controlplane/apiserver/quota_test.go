@@ -42,7 +42,7 @@ func rejection(t *testing.T, create func(metav1.CreateOptions) error) error {
 	return nil
 }
 
-func TestQuotaRefusesExcess(t *testing.T) {
+func TestQuotaRejectsExcess(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()
 	makeDefaultAccount(t, s)

@@ -17,7 +17,7 @@ import (
 type Replica struct {
 	// Header returns the headers that are added to every response.
 	Header func() http.Header
-	// Connected returns a context that is cancelled while the server's etcd has no quorum.
+	// Connected returns a context that is canceled when etcd loses quorum, or is already canceled if there is no quorum.
 	Connected func() context.Context
 }
 

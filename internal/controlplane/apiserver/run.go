@@ -27,7 +27,8 @@ func (s *Server) Run(parent context.Context) error {
 	var wg sync.WaitGroup
 	defer func() {
 		cancel(nil)
-		// Stop the informers of admission policy parameters first, because the Shutdown calls below wait for them.
+		// Closing s.stopped stops the informers that watch admission policy parameters. Do this first, because the
+		// Shutdown calls below block until those informers exit.
 		close(s.stopped)
 		s.crds.Informers.Shutdown()
 		s.informers.Shutdown()
@@ -65,12 +66,13 @@ func (s *Server) Run(parent context.Context) error {
 	return nil
 }
 
-// startWriteInterval is the interval of writeUntilStarted. Most startups finish before the first write.
+// startWriteInterval is how often a dummy etcd key is written during startup, to unblock watch cache reads. Most
+// startups finish before the first write.
 const startWriteInterval = 500 * time.Millisecond
 
-// writeUntilStarted periodically writes a dummy etcd key to keep reads from hanging during startup. Reads from a watch
-// cache block until an etcd progress notification confirms that the cache is current. etcd sends none until something
-// is written after the last watch began, and during startup there may be no other writer.
+// writeUntilStarted periodically writes a dummy etcd key to keep reads from hanging during startup. A read from a watch
+// cache waits for an etcd progress notification. After a new watch starts, etcd withholds these notifications until the
+// next write, and during startup there may be no other writer.
 func (s *Server) writeUntilStarted(ctx context.Context) {
 	tick := time.NewTicker(startWriteInterval)
 	defer tick.Stop()
@@ -86,8 +88,8 @@ func (s *Server) writeUntilStarted(ctx context.Context) {
 	}
 }
 
-// fillCaches fills the watch caches, starts the informers and waits for the CRD informer to sync. The apiextensions
-// post-start hooks poll that informer every 100 ms, so syncing it first lets their first poll succeed.
+// fillCaches fills the watch caches, starts the informers and waits for the CRD informer to sync. Waiting here speeds
+// up startup: the apiextensions post-start hooks sleep for 100 ms if they find that informer unsynced.
 func (s *Server) fillCaches(ctx context.Context) error {
 	if err := s.backend.WaitReady(ctx); err != nil {
 		return s.explainUnreadable(err)

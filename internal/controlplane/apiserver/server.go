@@ -185,8 +185,8 @@ func (s *Server) signalDefinitionsChanged() {
 // permissions. A component that writes objects should set its own UserAgent: managedFields shows it as the writer.
 func (s *Server) LoopbackConfig() *rest.Config {
 	c := s.ConfigFor(user.APIServerUser, user.SystemPrivilegedGroup)
-	// Use the user agent that the generic API server keeps serving during shutdown. In-flight requests still need this
-	// client then, for example to look up a namespace.
+	// Use a "kube-apiserver/" user agent, because k8s.io/apiserver rejects new requests from other clients during
+	// shutdown. In-flight requests still need this client, for example to look up a namespace.
 	c.UserAgent = "kube-apiserver/" + version.Kubernetes
 	return c
 }
@@ -211,9 +211,8 @@ func (s *Server) ConfigFor(name string, groups ...string) *rest.Config {
 	}
 }
 
-// deferredHandler is a handler that is set later. It lets clients be created before the
-// handler chain, since authorizer and admission use clients themselves. Requests wait
-// until it is set.
+// deferredHandler blocks requests until its real handler is set. It breaks a dependency cycle: in-process clients need
+// the handler chain, and the chain's authorizer and admission plugins need clients.
 type deferredHandler struct {
 	once  sync.Once
 	isSet chan struct{}

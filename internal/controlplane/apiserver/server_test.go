@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
 )
 
-func TestObjectsLive(t *testing.T) {
+func TestObjectLifecycle(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()
 	maps := s.Client.CoreV1().ConfigMaps("default")
@@ -48,7 +48,7 @@ func TestObjectsLive(t *testing.T) {
 	}
 }
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestAnonymousRequestsAreRejected(t *testing.T) {
 	s := apitest.Start(t)
 	c := s.TLSConfig(t, "nobody")
 	c.CertData, c.KeyData = nil, nil
@@ -131,7 +131,7 @@ func TestServiceAccountTokens(t *testing.T) {
 }
 
 // Only the series of an events.k8s.io Event may change; its time is compared at the stored precision.
-func TestEventsInTheirNewerShapeTakeASeries(t *testing.T) {
+func TestEventsAPIAcceptsSeries(t *testing.T) {
 	s := apitest.Start(t)
 	ctx, at := t.Context(), metav1.NewMicroTime(time.Unix(1700000000, 123456789))
 	events := s.Client.EventsV1().Events("default")
@@ -153,7 +153,7 @@ func TestEventsInTheirNewerShapeTakeASeries(t *testing.T) {
 }
 
 // One stored event is served in two groups, each with its own field selector names.
-func TestEventsAreSelectedInBothShapes(t *testing.T) {
+func TestEventFieldSelectorsInBothGroups(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()
 	if _, err := s.Client.EventsV1().Events("default").Create(ctx, &eventsv1.Event{

@@ -69,9 +69,9 @@ func (s *Server) serviceRanges(ctx context.Context) ([]netip.Prefix, error) {
 	return ranges, nil
 }
 
-// isReservedForKubernetes reports whether svc is the Service "kubernetes" and ip is already allocated to it, by another
-// server or before a crash. The allocation is then reused, because startup cannot wait for the periodic repair to
-// release it.
+// isReservedForKubernetes reports whether svc is the "kubernetes" Service and ip is already allocated to it. This
+// happens if another server allocated ip, or after a crash. The caller then reuses the allocation, so that startup need
+// not wait for the periodic leak cleanup.
 func (s *Server) isReservedForKubernetes(ctx context.Context, ip netip.Addr, svc *corev1.Service) bool {
 	if svc.Namespace != metav1.NamespaceDefault || svc.Name != kubernetesName {
 		return false
@@ -81,8 +81,8 @@ func (s *Server) isReservedForKubernetes(ctx context.Context, ip netip.Addr, svc
 }
 
 const (
-	// firstRepairDelay postpones the first repair of cluster IP and node port allocations, so that it does not slow
-	// down startup.
+	// firstRepairDelay postpones the first check for leaked or missing cluster IP and node port allocations, so that
+	// the check does not slow down startup.
 	firstRepairDelay = 10 * time.Second
 	// repairInterval is the time between repairs of Service allocations. It must exceed the request timeout plus the
 	// time for a rollback, so that an in-flight request's allocation is not mistaken for a leak.

@@ -17,7 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/usage"
 )
 
-// hubs maps the secondary version of a resource to its hub: the version that stores and validates the objects of both.
+// hubs covers the resources that are served in two API versions. It maps the secondary version to the hub version, in
+// which objects are stored and validated.
 var hubs = map[schema.GroupVersionResource]schema.GroupVersionResource{
 	{Group: "autoscaling", Version: "v1", Resource: "horizontalpodautoscalers"}: {Group: "autoscaling", Version: "v2", Resource: "horizontalpodautoscalers"},
 	{Group: "events.k8s.io", Version: "v1", Resource: "events"}:                 {Version: "v1", Resource: "events"},
@@ -132,7 +133,8 @@ func (s *Server) addScales(all storageByVersion) {
 	}
 }
 
-// addIdentity serves tokens and the review kinds of authentication and authorization.
+// addIdentity adds the storage for serviceaccounts/token and for the review APIs, such as TokenReview and
+// SubjectAccessReview.
 func (s *Server) addIdentity(all storageByVersion) {
 	s.lookup = token.Stores{
 		Accounts: s.stores["serviceaccounts"], Pods: s.stores["pods"], Secrets: s.stores["secrets"], Nodes: s.stores["nodes"],

@@ -74,7 +74,7 @@ func ensureThrough[T runtime.Object](ctx context.Context, d storeClient, resourc
 	})
 }
 
-// retryInterval is the retry interval of retryUntilResponse.
+// retryInterval is the delay before retrying a storage call that timed out.
 const retryInterval = 200 * time.Millisecond
 
 // retryUntilResponse retries f while it fails because etcd or a watch cache is too slow, as happens on a small, busy host

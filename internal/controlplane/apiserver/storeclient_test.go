@@ -9,7 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-func TestUntilAnswered(t *testing.T) {
+func TestRetryUntilResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rejected := errors.New("refused")
 		for _, c := range []struct {

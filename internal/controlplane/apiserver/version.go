@@ -12,8 +12,7 @@ import (
 // KubernetesVersion is the release whose API is served.
 const KubernetesVersion = "1.37.2"
 
-// gitVersion is the version that clients compare with their own; the build metadata
-// names proa.
+// gitVersion is the server version reported to clients: the Kubernetes version with "+proa" as semver build metadata.
 const gitVersion = "v" + KubernetesVersion + "+proa"
 
 // effectiveVersion makes /version report proa's version instead of the k8s.io/apiserver default.

@@ -191,8 +191,8 @@ func All(d Deps) ([]*reconcile.Loop, error) {
 	return loops, nil
 }
 
-// cached lists the resources that the API server, scheduler or controllers already have informers for, plus those with
-// few, small objects. The garbage collector shares these informers, which is cheaper than dedicated watches.
+// cached lists the resources that the garbage collector reads from shared informers instead of dedicated watches. This
+// is cheaper for these resources: either another component already runs the informer, or the objects are few and small.
 var cached = []schema.GroupVersionResource{
 	{Version: "v1", Resource: "namespaces"},
 	{Version: "v1", Resource: "nodes"},
@@ -250,8 +250,8 @@ var cached = []schema.GroupVersionResource{
 	{Group: "scheduling.k8s.io", Version: "v1", Resource: "priorityclasses"},
 }
 
-// cachedInformers returns a function that looks up the shared informer of a resource. The function returns nil for
-// resources that are not in the cached list.
+// cachedInformers returns a function that looks up the shared informer of a resource. The function returns nil unless
+// the resource is listed in the package variable "cached".
 func cachedInformers(factory informer.Factory) func(schema.GroupVersionResource) cache.SharedIndexInformer {
 	found := map[schema.GroupVersionResource]cache.SharedIndexInformer{}
 	for _, r := range cached {

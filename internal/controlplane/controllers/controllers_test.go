@@ -406,7 +406,7 @@ func TestReplicasAreKeptAdoptedAndScaled(t *testing.T) {
 	c.sees("SuccessfulDelete: Deleted pod: r-")
 }
 
-func TestAJobIsCountedToItsEndAndCleanedUp(t *testing.T) {
+func TestJobCompletesAndIsCleanedUp(t *testing.T) {
 	c := start(t)
 	ctx, jobs := t.Context(), c.Client.BatchV1().Jobs(ns)
 	tmpl := template("v")
@@ -567,8 +567,8 @@ func TestQuotasAndBudgetsAreSummedUp(t *testing.T) {
 	c.eventually("no device", func() bool { return used("gpu.deviceclass.resource.k8s.io/devices") == "0" })
 }
 
-// TestARefusedObjectDoesNotCount charges the quota as admission does, for an object that is never stored.
-func TestARefusedObjectDoesNotCount(t *testing.T) {
+// TestRejectedObjectDoesNotConsumeQuota charges the quota as admission does, for an object that is never stored.
+func TestRejectedObjectDoesNotConsumeQuota(t *testing.T) {
 	c := start(t)
 	ctx, quotas := t.Context(), c.Client.CoreV1().ResourceQuotas(ns)
 	c.must(quotas.Create(ctx, &v1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: v1.ResourceQuotaSpec{Hard: v1.ResourceList{"pods": resource.MustParse("1")}}}, metav1.CreateOptions{}))
@@ -588,7 +588,7 @@ func TestARefusedObjectDoesNotCount(t *testing.T) {
 	c.eventually("no pod counted any more", uses("0"))
 }
 
-func TestAStorageVersionMigrationEnds(t *testing.T) {
+func TestStorageVersionMigrationCompletes(t *testing.T) {
 	c := start(t)
 	ctx, migrations := t.Context(), c.Client.StoragemigrationV1().StorageVersionMigrations()
 	m := &storagemigrationv1.StorageVersionMigration{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Spec: storagemigrationv1.StorageVersionMigrationSpec{Resource: metav1.GroupResource{Resource: "configmaps"}}}
@@ -655,7 +655,7 @@ func TestSecretsGetTheTokenOfTheirAccount(t *testing.T) {
 	}
 }
 
-func TestTokensGoWithTheirAccount(t *testing.T) {
+func TestTokensAreDeletedWithTheirAccount(t *testing.T) {
 	c := start(t)
 	ctx, core := t.Context(), c.Client.CoreV1()
 	account, err := core.ServiceAccounts(ns).Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{})
@@ -709,7 +709,7 @@ func TestCustomObjectsAreCollectedToo(t *testing.T) {
 	})
 }
 
-func TestEndpointsByHandAreMirrored(t *testing.T) {
+func TestManualEndpointsAreMirrored(t *testing.T) {
 	c := start(t)
 	ctx, core := t.Context(), c.Client.CoreV1()
 	c.must(core.Endpoints(ns).Create(ctx, &v1.Endpoints{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Subsets: []v1.EndpointSubset{

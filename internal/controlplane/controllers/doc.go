@@ -1,6 +1,6 @@
-// Package controllers contains the reconcile loops that drive cluster objects toward their specs, one subpackage per
-// controller. In each, New registers with the shared informers and returns a reconcile.Loop, and any nontrivial
-// decisions are pure functions in plan.go. All constructs every controller.
+// Package controllers contains the controllers, one per subpackage. Each subpackage has a New function that registers
+// event handlers with the shared informers and returns a reconcile.Loop. Nontrivial decisions are pure functions in its
+// plan.go. The All function constructs every controller.
 //
 // Shared code lives in these subpackages:
 //

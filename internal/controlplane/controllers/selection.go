@@ -57,7 +57,8 @@ var aliases = map[string]string{"bootstrap-signer-controller": "token-cleaner-co
 
 // NameOf returns the --controllers name for a reconcile loop, or "" if the loop is unknown.
 func NameOf(loop string) string {
-	if strings.HasPrefix(loop, "garbage_collector_") { // the collector's event handlers report under a different name
+	// The garbage collector has two names with this prefix: one for its loop and one for its event handlers.
+	if strings.HasPrefix(loop, "garbage_collector_") {
 		return controllerNames["garbage_collector_attempt_to_delete"]
 	}
 	return controllerNames[loop]

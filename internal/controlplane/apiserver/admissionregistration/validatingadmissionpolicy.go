@@ -52,7 +52,8 @@ func validatingAdmissionPolicies() resource.Resource {
 
 const (
 	mostAnnotations = 20
-	// Maximum length of an audit annotation's valueExpression; the evaluated value may be twice as long.
+	// longestValue is the maximum length in bytes of an audit annotation's valueExpression. The limit on the
+	// expression's result is twice as high.
 	longestValue = 5 << 10
 )
 

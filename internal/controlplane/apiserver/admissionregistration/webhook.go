@@ -59,7 +59,8 @@ var reviewVersions = []string{"v1", "v1beta1"}
 // leniency records which rules a stored object already violates, so that they are not enforced on update.
 type leniency struct {
 	sideEffects, versions, names, conditions bool
-	// A selector of the stored object that has an invalid label value, or nil.
+	// selector is a stored label selector with an invalid value, or nil. If it is set, the update may contain invalid
+	// label values too.
 	selector *metav1.LabelSelector
 	stored   sets.Set[string] // CEL expressions in the stored object
 }

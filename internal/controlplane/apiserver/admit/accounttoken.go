@@ -19,9 +19,9 @@ type TokenSecrets struct {
 	CA      func() []byte // returns the CA bundle for verifying the API server
 }
 
-// ServiceAccountToken adds a token to a kubernetes.io/service-account-token Secret that lacks one. It only acts on updates by
-// the in-process service account token controller. For other clients, the response could reveal the token to a user who is
-// only allowed to create Secrets.
+// ServiceAccountToken fills in the missing token of a kubernetes.io/service-account-token Secret, but only when the
+// in-process token controller updates the Secret. If it did so for every client, a user who may create but not read
+// Secrets would see the token in the response.
 func ServiceAccountToken(t TokenSecrets) admission.Interface {
 	return Plugin[*corev1.Secret]{Name: "ServiceAccountToken", Resource: schema.GroupResource{Resource: "secrets"}, Operations: onUpdate, Mutate: t.fill}
 }

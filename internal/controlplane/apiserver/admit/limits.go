@@ -79,9 +79,9 @@ func claimResources(claim *corev1.PersistentVolumeClaim) *corev1.ResourceRequire
 	return &corev1.ResourceRequirements{Requests: claim.Spec.Resources.Requests}
 }
 
-// ofChanges returns a copy of the LimitRange item that constrains only the resources whose request or limit changed. An
-// object that predates the LimitRange can therefore still get unrelated updates, such as finalizer removal. On create,
-// old is nil and all constraints apply.
+// ofChanges returns a copy of the LimitRange item without the constraints on unchanged resources. This lets an object
+// that already violates the LimitRange receive unrelated updates, such as finalizer removal. On create, old is nil and
+// all constraints apply.
 func ofChanges(item corev1.LimitRangeItem, old, now *corev1.ResourceRequirements) corev1.LimitRangeItem {
 	if old == nil {
 		return item

@@ -204,8 +204,8 @@ func restrictNodes(ctx context.Context, o NodeObjects, node string, a admission.
 	return restrictNodeIdentity(ctx, o, now, old)
 }
 
-// Labels in Kubernetes' domains that a node may set on itself. Other labels in these domains are rejected, because they
-// could attract pods that are not meant for the node.
+// These are the kubernetes.io and k8s.io labels that a node may set on itself. Any other label in those domains is
+// rejected, because a node could use it to have pods scheduled onto itself that are meant for other nodes.
 var (
 	nodeLabels = sets.New(
 		corev1.LabelHostname, corev1.LabelTopologyZone, corev1.LabelTopologyRegion, corev1.LabelFailureDomainBetaZone, corev1.LabelFailureDomainBetaRegion,

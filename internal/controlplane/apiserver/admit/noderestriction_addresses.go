@@ -16,7 +16,7 @@ import (
 // AddressRanges limits the addresses that nodes claim for themselves.
 type AddressRanges struct {
 	Pods     []netip.Prefix // cluster CIDRs; nil if nodes bring their own pod CIDRs
-	Reserved []netip.Prefix // Service CIDRs and the server's pod CIDRs
+	Reserved []netip.Prefix // ranges that nodes must not claim: the Service CIDRs and the server's pod CIDRs
 	// Added returns the pod ranges that were added to the running cluster. It may be nil.
 	Added func() []netip.Prefix
 }
@@ -64,9 +64,9 @@ func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.N
 	return o.Ranges.checkAddresses(now, addresses, others)
 }
 
-// checkPodCIDRs accepts the pod CIDRs that a node sets on itself only if they are in the cluster's ranges and unused. A new
-// node sets none. A node sets them when it registers again, to keep its pods' addresses, after its Node object was deleted or
-// was lost in a snapshot restore.
+// checkPodCIDRs validates the pod CIDRs that a node sets on itself. They must be within the cluster's ranges and
+// unused. A node sets its own CIDRs only to keep its pods' addresses when it re-registers, after its Node object was
+// deleted or lost in a snapshot restore.
 func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) error {
 	for _, text := range node.Spec.PodCIDRs {
 		cidr, err := netip.ParsePrefix(text)
@@ -85,8 +85,8 @@ func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) e
 	return nil
 }
 
-// usualBits returns the default prefix length of a node's pod CIDR in the given CIDR's IP family. A pod range that was added
-// to a running cluster may have this length, in which case one node gets the whole range.
+// usualBits returns the default prefix length of a node's pod CIDR: 24 for IPv4 and 64 for IPv6. If a range of exactly
+// this size is added to a running cluster, one node gets the whole range.
 func usualBits(cidr netip.Prefix) int {
 	if cidr.Addr().Is4() {
 		return 24

@@ -163,8 +163,8 @@ func restrictPodCertificates(ctx context.Context, o NodeObjects, node string, a 
 	return restrictSigner(ctx, o, pod, s.SignerName, a)
 }
 
-// restrictSigner requires that the pod mounts a certificate from the signer, unless the node is explicitly authorized for that
-// signer.
+// restrictSigner lets a node request a pod certificate from a signer in two cases: the pod has a podCertificate volume
+// for that signer, or the node is explicitly authorized to use the signer.
 func restrictSigner(ctx context.Context, o NodeObjects, pod *corev1.Pod, signer string, a admission.Attributes) error {
 	isOfSigner := func(s corev1.VolumeProjection) bool {
 		return s.PodCertificate != nil && s.PodCertificate.SignerName == signer

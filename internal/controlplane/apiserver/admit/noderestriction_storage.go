@@ -84,8 +84,8 @@ func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *
 		volume.Spec.StorageClassName != storagehelpers.GetPersistentVolumeClaimClass(claim) {
 		return denial
 	}
-	// Reject extra annotations and labels, because controllers act on them. Reject the Recycle policy, because it makes a controller
-	// run a pod.
+	// Keep a node from triggering controllers through its PersistentVolume. Controllers act on extra annotations and
+	// labels, and the Recycle reclaim policy makes a controller run a pod.
 	if path.Base(volume.Spec.Local.Path) != volume.Name || len(volume.Spec.MountOptions) > 0 ||
 		len(volume.Annotations) > 1 || len(volume.Labels) > 0 || len(volume.OwnerReferences) > 0 ||
 		volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRecycle {
@@ -94,8 +94,9 @@ func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *
 	return nil
 }
 
-// changesOnly returns the denial error if an update changes any field that the erase function does not clear. An update with
-// a stale resourceVersion gets a Conflict error instead, because other writers may have caused the differences.
+// changesOnly checks that an update changes only permitted fields. It calls erase() to clear those fields in copies of
+// the old and new objects, and returns the given denial error if the copies still differ. An update with a stale
+// resourceVersion gets a Conflict error instead, because another writer may have caused the difference.
 func changesOnly[T interface {
 	runtime.Object
 	metav1.Object

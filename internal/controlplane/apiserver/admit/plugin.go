@@ -22,7 +22,7 @@ type Plugin[T runtime.Object] struct {
 	Check        func(ctx context.Context, r Request[T]) error
 }
 
-// Request is one object that is about to be written.
+// Request is an admission request with typed objects.
 type Request[T runtime.Object] struct {
 	admission.Attributes
 	Object T

@@ -38,8 +38,8 @@ func (f PodLister) ListPods(ctx context.Context, namespace string) ([]*corev1.Po
 	return f(ctx, namespace)
 }
 
-// NewPodSecurity returns the plugin. It uses the standard's latest version; namespaces
-// without labels are privileged.
+// NewPodSecurity returns the PodSecurity admission plugin. A namespace without pod-security labels gets the
+// "privileged" level of the latest Pod Security Standards.
 func NewPodSecurity(namespaces NamespaceGetter, pods PodLister) (PodSecurity, error) {
 	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
 	if err != nil {

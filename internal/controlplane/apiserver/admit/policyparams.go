@@ -69,8 +69,8 @@ func (p PolicyParams) checkBinding(ctx context.Context, a admission.Attributes, 
 	return forbidField(a, field.NewPath("spec", "paramRef"), detail)
 }
 
-// requestFor returns the attributes of a request to get objects of a kind. A kind that cannot be resolved yet could later map
-// to any resource, so the request is for all resources ("*").
+// requestFor returns the authorization attributes for a "get" of the given kind. If the kind is unknown, the attributes
+// require access to all resources ("*"), because the kind could later be defined as any resource.
 func (p PolicyParams) requestFor(a admission.Attributes, kind *registrationv1.ParamKind) authorizer.AttributesRecord {
 	request := authorizer.AttributesRecord{User: a.GetUserInfo(), Verb: "get", APIGroup: "*", APIVersion: "*", Resource: "*"}
 	if kind == nil {

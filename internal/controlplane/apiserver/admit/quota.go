@@ -96,7 +96,7 @@ func claimUsageChanges(a admission.Attributes) bool {
 	return a.GetSubresource() == "" || a.GetSubresource() == "status"
 }
 
-// checkPodComplete rejects a pod if a container omits a request or limit for a resource that a quota limits.
+// checkPodComplete requires each container to specify the requests and limits that a ResourceQuota constrains.
 func checkPodComplete(pod *corev1.Pod, limited []corev1.ResourceName) error {
 	missing := quota.MissingFromPod(pod, limited)
 	if len(missing) == 0 {

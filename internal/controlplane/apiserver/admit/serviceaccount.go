@@ -164,8 +164,8 @@ func hasMountAt(c *corev1.Container, path string) bool {
 	return false
 }
 
-// tokenSource returns the volume with token, CA certificate and namespace. All defaults
-// are set, because admission runs after defaulting.
+// tokenSource returns the projected volume with the service account token, CA certificate and namespace. It sets
+// default values explicitly, because defaulting has already run by the time admission adds the volume.
 func tokenSource() *corev1.ProjectedVolumeSource {
 	lifetime, mode := int64(tokenLifetime), corev1.ProjectedVolumeSourceDefaultMode
 	return &corev1.ProjectedVolumeSource{

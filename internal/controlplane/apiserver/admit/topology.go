@@ -46,7 +46,7 @@ func (p PodTopologyLabels) Admit(ctx context.Context, a admission.Attributes, _ 
 func (p PodTopologyLabels) label(ctx context.Context, node string, labels *map[string]string) error {
 	n, err := p.node(ctx, node)
 	if notFound(err) {
-		return nil // the node may be created later
+		return nil // not an error: a pod may be assigned to a node that does not exist yet
 	}
 	if err != nil {
 		return err

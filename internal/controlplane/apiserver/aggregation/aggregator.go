@@ -41,8 +41,8 @@ type Cluster interface {
 // Discovery publishes the resources of aggregated APIs.
 type Discovery interface {
 	Publish(gv schema.GroupVersion, groupPriority, versionPriority int, resources []apidiscoveryv2.APIResourceDiscovery)
-	// Stale marks gv as stale because its server does not respond. Its last published resources stay listed. Without
-	// the stale marker, namespace deletion would leave the group's objects behind.
+	// Stale marks gv as stale in discovery when its server does not respond. Its last published resources stay listed.
+	// Namespace deletion relies on the marker: it would otherwise finish without deleting the objects of gv.
 	Stale(gv schema.GroupVersion, groupPriority, versionPriority int)
 	Withdraw(gv schema.GroupVersion)
 }

@@ -60,7 +60,7 @@ func nthAddress(p netip.Prefix, i uint64) netip.Addr {
 	return out
 }
 
-// FirstAddress returns the cluster IP of the Service "kubernetes".
+// FirstAddress returns the first usable address of p, which is the cluster IP of the "kubernetes" Service.
 func FirstAddress(p netip.Prefix) netip.Addr { return nthAddress(p, 0) }
 
 // isUsable reports whether an address of p may be allocated to a service.

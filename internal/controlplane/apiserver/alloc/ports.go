@@ -60,8 +60,8 @@ func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose fun
 	return taken, nil
 }
 
-// uniqueOwner appends a random suffix to the name of a port's owning Service. The suffix keeps leak repair from
-// mistaking a new allocation for an earlier, leaked allocation of the same port to the same Service.
+// uniqueOwner appends a random suffix to a Service name, so that each port allocation has a distinct owner string. If a
+// Service leaks a port and later allocates it again, Repairer can then tell that the new allocation is not the leak.
 func uniqueOwner(owner string) string { return fmt.Sprintf("%s %x", owner, rand.Uint32()) }
 
 // randomFree returns a random unused port, 0 if there is none.

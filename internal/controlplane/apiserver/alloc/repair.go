@@ -30,8 +30,9 @@ type Repairer struct {
 	unusedPorts     map[int]string
 }
 
-// Repair restores missing allocations, and releases those that were also unused in the previous call. The pause between
-// calls must be longer than any request, so that the allocations of in-flight writes are never released.
+// Repair restores missing allocations and releases leaked ones. An allocation is leaked if two consecutive calls find
+// no Service that uses it. The interval between calls must be longer than any request, so that an in-flight write is
+// not mistaken for a leak.
 func (r *Repairer) Repair(ctx context.Context) error {
 	return errors.Join(r.repairAddresses(ctx), r.repairPorts(ctx))
 }
@@ -81,8 +82,8 @@ func byAddress(services []*corev1.Service) map[string]*corev1.Service {
 func (r *Repairer) repairPorts(ctx context.Context) error {
 	var unused map[int]string
 	err := r.Services.Ports.update(ctx, false, func(used map[int]string) (changed bool, err error) {
-		// List the Services after reading the allocated ports, so that releasing a port concurrently makes this update
-		// conflict and retry.
+		// List the Services inside the compare-and-swap. If a port is released after the list, the swap fails and is
+		// retried with a fresh list.
 		services, err := r.Store.ListServices(ctx)
 		if err != nil {
 			return false, err

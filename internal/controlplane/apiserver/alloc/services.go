@@ -41,7 +41,8 @@ const releaseTimeout = 10 * time.Second
 // BeginCreate allocates the cluster IPs and node ports of a new Service.
 func (a *Services) BeginCreate(ctx context.Context, obj runtime.Object, o *metav1.CreateOptions) (genericregistry.FinishFunc, error) {
 	s := obj.(*corev1.Service)
-	if s.Name == "" || len(path.IsValidPathSegmentName(s.Name)) > 0 { // validation runs next and reports the invalid name
+	if s.Name == "" || len(path.IsValidPathSegmentName(s.Name)) > 0 {
+		// Allocate nothing for an invalid name. Validation runs next and rejects the Service.
 		return func(context.Context, bool) {}, nil
 	}
 	core.SyncClusterIPs(s, nil)

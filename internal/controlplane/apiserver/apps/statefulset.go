@@ -93,8 +93,8 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	podspec.DefaultTemplate(&spec.Template)
 }
 
-// defaultClaimTemplate sets the defaults of a StatefulSet's volume claim template. It also sets kind and phase, for
-// clients that compare the stored template with the one that they sent.
+// defaultClaimTemplate sets the defaults of a StatefulSet's volume claim template. These include kind, apiVersion and
+// status.phase, which matter to clients that diff their manifest against the stored template.
 func defaultClaimTemplate(c *corev1.PersistentVolumeClaim) {
 	c.TypeMeta = metav1.TypeMeta{Kind: "PersistentVolumeClaim", APIVersion: "v1"}
 	if c.Status.Phase == "" {

@@ -83,7 +83,7 @@ func defaultAnonymous() *apiserver.AnonymousAuthConfig {
 	return a
 }
 
-// Tokens returns the authenticator that TokenReview uses.
+// Tokens wraps t in a request authenticator that accepts only bearer tokens. TokenReview uses it.
 func Tokens(t authenticator.Token) authenticator.Request {
 	return group.NewAuthenticatedGroupAdder(bearertoken.New(t))
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// certificateCacheTime is how long a verified client certificate is cached. A cache hit does not update the
-	// certificate expiration metric, so the time must be well below the five-minute window of alerts on that metric.
+	// certificateCacheTime is how long a verified client certificate is cached. Keep it well below five minutes: only
+	// cache misses update the certificate expiration metric, and alerts on that metric use a five-minute window.
 	certificateCacheTime = time.Minute
 	// certificateCacheSize is the maximum number of cached certificates.
 	certificateCacheSize = 4096

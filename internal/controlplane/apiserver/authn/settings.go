@@ -36,7 +36,7 @@ const (
 	discoveryPoll    = 100 * time.Millisecond
 )
 
-// SettingsConfig locates an AuthenticationConfiguration.
+// SettingsConfig holds the options for loading an AuthenticationConfiguration file.
 type SettingsConfig struct {
 	Path      string
 	OwnIssuer string   // issuer of service account tokens; not allowed as a JWT issuer in the file
@@ -44,7 +44,8 @@ type SettingsConfig struct {
 	Log       *slog.Logger
 }
 
-// Settings is an AuthenticationConfiguration file. It authenticates the tokens of the file's JWT issuers.
+// Settings holds a loaded AuthenticationConfiguration file, and authenticates tokens from the JWT issuers that the file
+// lists.
 type Settings struct {
 	config SettingsConfig
 	// Anonymous is the file's "anonymous" section, or nil. As in kube-apiserver, changing it requires a restart.
@@ -56,7 +57,7 @@ type Settings struct {
 
 var _ authenticator.Token = (*Settings)(nil)
 
-// issuers are the JWT authenticators of one version of the file.
+// issuers holds the JWT authenticators built from the AuthenticationConfiguration file. A reload replaces it.
 type issuers struct {
 	authenticator.Token
 	checks []func() error

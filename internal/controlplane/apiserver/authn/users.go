@@ -10,7 +10,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 )
 
-// Hooks connect authentication to the management of credentials. Each may be nil.
+// Hooks holds callbacks that let credential management observe and override authentication. Each may be nil.
 type Hooks struct {
 	// Resolve is called for every request with a verified client certificate. It returns the user that replaces the
 	// certificate's subject, nil to keep the subject, or an error to reject the certificate.

@@ -52,7 +52,7 @@ func TestAllows(t *testing.T) {
 	}
 }
 
-func TestStockRoles(t *testing.T) {
+func TestDefaultRolesMatchUpstream(t *testing.T) {
 	roles := map[string]rbacv1.ClusterRole{}
 	for _, r := range DefaultClusterRoles() {
 		if _, ok := roles[r.Name]; ok {
@@ -124,8 +124,8 @@ func TestDenialNamesItsAuthorizer(t *testing.T) {
 	}
 }
 
-// TestNodesDeleteOnlySlicesTogether checks the one kind of which a node may delete all that it selects.
-func TestNodesDeleteOnlySlicesTogether(t *testing.T) {
+// TestNodeDeleteCollectionIsLimitedToResourceSlices checks that a node may use deletecollection only on ResourceSlices.
+func TestNodeDeleteCollectionIsLimitedToResourceSlices(t *testing.T) {
 	for resource, want := range map[string]authorizer.Decision{
 		"resource.k8s.io/resourceslices": authorizer.DecisionAllow, "certificates.k8s.io/podcertificaterequests": authorizer.DecisionNoOpinion,
 	} {

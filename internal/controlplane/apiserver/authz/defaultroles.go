@@ -173,8 +173,8 @@ var defaultRoles = []defaultRole{
 		eventRule,
 		`list watch | networking.k8s.io | servicecidrs`,
 		`list watch | discovery.k8s.io | endpointslices`}},
-	// The service proxy, DNS server, network and volume provisioner on joined nodes use this role
-	// (docs/adr/0006-second-nodes.md). All nodes share the role, so it must stay read-only.
+	// This role is for the components that run on each joined node: the service proxy, DNS server, pod network and
+	// volume provisioner (docs/adr/0006-second-nodes.md). All nodes share the role, so it must stay read-only.
 	{nodeServices, "", []string{
 		read + ` | "" | services nodes namespaces pods`,
 		read + ` | discovery.k8s.io | endpointslices`,

@@ -40,13 +40,12 @@ func rulesOf(role string) []rbacv1.PolicyRule {
 	return parseRules(defaultRoles[i].rules)
 }
 
-// ConditionsAwareAuthorize returns the decision of Authorize, which never depends on
-// conditions.
+// ConditionsAwareAuthorize calls Authorize and returns its result as an unconditional decision.
 func (n *Node) ConditionsAwareAuthorize(ctx context.Context, a authorizer.Attributes) authorizer.ConditionsAwareDecision {
 	return authorizer.ConditionsAwareDecisionFromParts(n.Authorize(ctx, a))
 }
 
-// EvaluateConditions is never called, because no decision has conditions.
+// EvaluateConditions always fails. It is never called, because this authorizer makes no conditional decisions.
 func (*Node) EvaluateConditions(context.Context, authorizer.ConditionsAwareDecision, authorizer.ConditionsData) (authorizer.Decision, string, error) {
 	return authorizer.DecisionDeny, "", authorizer.ErrorConditionEvaluationNotSupported
 }
@@ -103,7 +102,7 @@ func verbIs(verbs ...string) func(string) bool {
 	return func(verb string) bool { return slices.Contains(verbs, verb) }
 }
 
-// relatedRule allows objects that the node or its pods refer to.
+// relatedRule allows access to objects that the node or its pods reference. It returns the reason for a denial, or "".
 func relatedRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
 	if a.GetName() == "" {
 		return "No Object name found"
@@ -202,9 +201,9 @@ func csiNodesRule(_ context.Context, _ *Node, node string, a authorizer.Attribut
 	return ownObjectRule("CSINode", node, a)
 }
 
-// selectedByNode returns a rule that allows the given verbs on single objects related to the node. The rule also allows
-// collection verbs if a field selector matches the node's name. The first argument lists the collection verbs, for example
-// "list/watch".
+// selectedByNode returns the authorization rule for a resource whose objects each belong to one node. The variadic
+// verbs are allowed on the node's own objects. The collection verbs in the first argument, such as "list/watch",
+// require a field selector on the node's name.
 func selectedByNode(many, field, also string, verbs ...string) nodeRule {
 	single := verbIs(verbs...)
 	return func(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {

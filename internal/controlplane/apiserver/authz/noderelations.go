@@ -108,8 +108,8 @@ func (r NodeRelations) OwnsVolume(ctx context.Context, node string, volume *core
 	if err != nil || !localpath.IsOnNode(volume, object) {
 		return false
 	}
-	// Volumes are tied to a node by its hostname label, which the node itself controls. Deny ownership if the label is the
-	// name of another node, which may have joined after the label was set.
+	// A local volume selects its node by the hostname label, which a node sets on itself. To prevent impersonation,
+	// deny ownership if the label equals another node's name. That node may have joined after the label was set.
 	if hostname := localpath.Hostname(object); hostname != node {
 		_, err := r.Node(ctx, hostname)
 		return apierrors.IsNotFound(err)

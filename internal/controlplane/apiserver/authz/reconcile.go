@@ -11,9 +11,9 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
-// IsAutoUpdated reports whether the server may update a default role or binding, which requires the autoupdate annotation
-// to be "true". Unlike upstream, a missing annotation disables updates: earlier proa versions allowed opting out that way,
-// and an upgrade must not restore permissions that an administrator revoked.
+// IsAutoUpdated reports whether the server may update a default role or binding. The autoupdate annotation must be
+// "true". Upstream also updates objects without the annotation. proa does not, because administrators could opt out in
+// earlier versions by removing it, and an upgrade must not restore permissions that they revoked.
 func IsAutoUpdated(obj metav1.Object) bool {
 	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
 }

@@ -131,7 +131,7 @@ func checkCronJobSpec(c, old *batchv1.CronJob) field.ErrorList {
 // may keep it.
 func checkSchedule(path *field.Path, spec *batchv1.CronJobSpec, zoneAllowed bool) field.ErrorList {
 	if spec.Schedule == "" {
-		return nil // the caller reports a missing schedule, so that this error comes last in the list
+		return nil // the caller appends the missing-schedule error after all other errors
 	}
 	var errs field.ErrorList
 	if err := parseSchedule(spec.Schedule); err != nil {

@@ -210,7 +210,7 @@ func jobDuration(j *batchv1.Job, now metav1.Time) string {
 	return duration.HumanDuration(end.Sub(start.Time))
 }
 
-// hasCondition reports whether the condition is true.
+// hasCondition reports whether j has a condition of type t with status True.
 func hasCondition(j *batchv1.Job, t batchv1.JobConditionType) bool {
 	for _, condition := range j.Status.Conditions {
 		if condition.Type == t && condition.Status == corev1.ConditionTrue {

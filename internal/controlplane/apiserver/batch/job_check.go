@@ -20,7 +20,7 @@ const (
 	mostParallel      = 100_000
 	mostFailedIndexes = 100_000
 	manyCompletions   = 100_000
-	mostForMany       = 10_000 // limit on parallelism and failed indexes when completions exceeds manyCompletions
+	mostForMany       = 10_000 // limit on parallelism and maxFailedIndexes for Jobs with over 100,000 completions
 	longestManagedBy  = 63
 	mostFailureRules  = 20
 	mostExitCodes     = 255
@@ -36,7 +36,7 @@ func checkJob(j *batchv1.Job) field.ErrorList {
 	return meta.Join(checkGenerated(j, true), checkJobWhole(j, nil), checkPodHostname(j))
 }
 
-// checkJobWhole validates a spec with its selector. On create, old is nil.
+// checkJobWhole validates a Job's spec, including its selector. On create, old is nil.
 func checkJobWhole(j, old *batchv1.Job) field.ErrorList {
 	path := field.NewPath("spec")
 	var stored *batchv1.JobSpec
@@ -190,7 +190,8 @@ func checkReplacement(path *field.Path, spec *batchv1.JobSpec) field.ErrorList {
 	}
 	allowed := []batchv1.PodReplacementPolicy{batchv1.Failed, batchv1.TerminatingOrFailed}
 	if spec.PodFailurePolicy != nil {
-		// Allow only the Failed replacement policy, because a pod failure policy needs the pod's final state.
+		// With a podFailurePolicy, podReplacementPolicy must be Failed, because the failure policy can be evaluated
+		// only after a pod has terminated.
 		allowed = allowed[:1]
 	}
 	return meta.Supported(path, *spec.PodReplacementPolicy, allowed...)
@@ -273,7 +274,8 @@ func allowPlacement(allowed, template *corev1.PodTemplateSpec) {
 	}
 }
 
-// allowAmounts copies the mutable resources from the new containers, so that the immutability check ignores them.
+// allowAmounts exempts container resources from the Job's immutability check. It copies each new container's resources
+// into the first argument, the baseline that the update is compared with.
 func allowAmounts(allowed, containers []corev1.Container) {
 	if len(allowed) != len(containers) {
 		return

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkJobStatus validates a status, which may come from another controller (spec.managedBy). It skips rules that the
-// stored status already violates, which can happen after a spec change.
+// checkJobStatus validates a Job's status, which an external controller may write (spec.managedBy). A spec change can
+// make the stored status invalid, so errors that the stored status already has are ignored.
 func checkJobStatus(j, old *batchv1.Job) field.ErrorList {
 	before := old.DeepCopy()
 	before.Spec = j.Spec

@@ -48,8 +48,8 @@ func clusterTrustBundles() resource.Resource {
 
 const largestBundle = 1 << 20
 
-// checkBundle validates a bundle. Callers set parse only for new or changed certificates, because a different Go
-// version might reject certificates that are already stored.
+// checkBundle validates a ClusterTrustBundle. If parse is true, it also parses the certificates. Pass false for
+// unchanged certificates, because a different Go version might reject certificates that are already stored.
 func checkBundle(b *certificatesv1.ClusterTrustBundle, parse bool) field.ErrorList {
 	errs := meta.Names(b, func(name string, prefix bool) []string { return checkBundleName(name, prefix, b.Spec.SignerName) })
 	if b.Spec.SignerName != "" {

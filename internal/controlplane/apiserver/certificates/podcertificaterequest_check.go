@@ -35,7 +35,7 @@ const (
 	largestChain        = 100 << 10
 	shortestPodLifetime = 60 * 60
 	longestPodLifetime  = 91 * 24 * 60 * 60
-	longestOwnLifetime  = 24 * 60 * 60 // maximum for kubernetes.io signers
+	longestOwnLifetime  = 24 * 60 * 60 // maximum certificate lifetime for kubernetes.io signers, in seconds
 )
 
 func checkPodCertificateRequest(r *certificatesv1.PodCertificateRequest) field.ErrorList {

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// endpoints returns the API resource definition for the Endpoints of a service. EndpointSlices replace them.
+// endpoints returns the API resource definition for Endpoints, the predecessor of EndpointSlice.
 func endpoints() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,

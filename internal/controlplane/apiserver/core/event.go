@@ -160,7 +160,8 @@ func checkEvent(e *corev1.Event, controllerField string) field.ErrorList {
 	mismatch := field.Invalid(about, e.InvolvedObject.Namespace, "does not match event.namespace")
 	inDefault := e.Namespace == metav1.NamespaceDefault
 	if e.EventTime.IsZero() {
-		aboutCluster := e.InvolvedObject.Namespace == "" && inDefault // older clients put events about cluster-scoped objects in the default namespace
+		// Older clients put events about cluster-scoped objects in the default namespace.
+		aboutCluster := e.InvolvedObject.Namespace == "" && inDefault
 		if !aboutCluster && e.Namespace != e.InvolvedObject.Namespace {
 			return field.ErrorList{mismatch}
 		}
@@ -220,7 +221,7 @@ func eventRow(e *corev1.Event, now metav1.Time) []any {
 	if e.Series != nil {
 		last, count = meta.MicroAge(e.Series.LastObservedTime, now), e.Series.Count
 	} else if count == 0 {
-		count = 1 // an events.k8s.io event without a series has no count
+		count = 1 // events.k8s.io clients leave the count unset for a single occurrence
 	}
 	object := strings.ToLower(e.InvolvedObject.Kind)
 	if e.InvolvedObject.Name != "" {

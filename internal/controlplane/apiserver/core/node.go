@@ -89,7 +89,8 @@ func prepareNodeUpdate(node, old *v1.Node) {
 	if old.Spec.ConfigSource == nil {
 		node.Spec.ConfigSource = nil
 	}
-	if old.Spec.PodPreemptionPolicy == nil { // the feature is off by default in v1.37
+	if old.Spec.PodPreemptionPolicy == nil {
+		// Drop the field, because its feature gate is off by default in v1.37.
 		node.Spec.PodPreemptionPolicy = nil
 	}
 }

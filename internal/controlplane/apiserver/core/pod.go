@@ -77,9 +77,9 @@ func preparePod(ctx context.Context, pod *v1.Pod) {
 	pod.Status.QOSClass = pods.ComputeQOSClass(pod)
 }
 
-// appArmorFromAnnotations copies AppArmor profiles from the deprecated annotations to the containers' securityContext.
-// It also adds the deprecation warning, because later code cannot tell whether the client set the annotation or the
-// field.
+// appArmorFromAnnotations copies AppArmor profiles from the deprecated annotations to the containers' securityContext,
+// and warns about the annotations. The warning must be issued here: after the copy, it is no longer possible to tell
+// whether the client set the securityContext field itself.
 func appArmorFromAnnotations(ctx context.Context, pod *v1.Pod) {
 	if pod.Spec.OS != nil && pod.Spec.OS.Name == v1.Windows {
 		return

@@ -179,8 +179,8 @@ func (s *podSummary) addInit(pod *v1.Pod) (initializing bool, sidecars restarts)
 	return false, sidecars
 }
 
-// addMain evaluates the main containers from the last to the first, so that the first
-// one determines the status.
+// addMain adds the regular containers to the pod's summary. It iterates in reverse, so that the first waiting or
+// terminated container determines the STATUS column.
 func (s *podSummary) addMain(pod *v1.Pod) {
 	running, failure := false, ""
 	for i := len(pod.Status.ContainerStatuses) - 1; i >= 0; i-- {

@@ -79,8 +79,8 @@ func findContainer(spec *v1.PodSpec, name string) *v1.Container {
 	return nil
 }
 
-// checkDevicesStatus validates allocatedResourcesStatus, which reports device health. The name check is skipped for
-// containers missing from the spec, because a status may be stale.
+// checkDevicesStatus validates each container's allocatedResourcesStatus, which reports device health. A stale status
+// may name a container that is not in the spec. The resource names in such a status are not validated.
 func checkDevicesStatus(pod *v1.Pod, statuses []v1.ContainerStatus, containers []v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	byName := map[string]*v1.Container{}

@@ -122,8 +122,8 @@ func TestStopSignal(t *testing.T) {
 	}
 }
 
-// TestRefusedUpdateShowsTheField: the message ends in a diff in the API's own names.
-func TestRefusedUpdateShowsTheField(t *testing.T) {
+// TestRejectedUpdateShowsTheField: the message ends in a diff in the API's own names.
+func TestRejectedUpdateShowsTheField(t *testing.T) {
 	got := respond(t, []string{"update"}, "spec: {}\n@new\nspec: {hostNetwork: true}\n")
 	if !strings.Contains(got, `\n+ "hostNetwork": true`) {
 		t.Error(got)
@@ -163,9 +163,8 @@ func TestDefaultingIsIdempotent(t *testing.T) {
 	})
 }
 
-// TestNoChangeIsAllowed: whatever was created may be written back as it was read,
-// and what was read is valid: a stored pod never gets stuck.
-func TestNoChangeIsAllowed(t *testing.T) {
+// TestNoOpUpdateIsAccepted checks that any pod that was created stays valid and can be written back unchanged.
+func TestNoOpUpdateIsAccepted(t *testing.T) {
 	pods, r := podGenerator(t), Pods()
 	ctx := context.Background()
 	created := 0
@@ -212,9 +211,9 @@ func TestNoChangeIsAllowed(t *testing.T) {
 	}
 }
 
-// TestUpdateTouchesOnlyWhatItMay: an update is accepted if and only if all its
+// TestUpdateChangesOnlyMutableFields: an update is accepted if and only if all its
 // changes are among those that the API allows.
-func TestUpdateTouchesOnlyWhatItMay(t *testing.T) {
+func TestUpdateChangesOnlyMutableFields(t *testing.T) {
 	allowed := []string{
 		`metadata: {labels: {a: b}}`,
 		`metadata: {annotations: {a: b}}`,

@@ -96,7 +96,8 @@ func checkPodAnnotations(pod, old *v1.Pod, opts podspec.Options) field.ErrorList
 	return append(errs, podspec.ValidateAnnotations(pod.Annotations, &pod.Spec, at, opts)...)
 }
 
-// checkDeadlineUpdate allows activeDeadlineSeconds to be set or shortened.
+// checkDeadlineUpdate allows activeDeadlineSeconds to be set or shortened. If stop is true, the caller should skip its
+// remaining checks.
 func checkDeadlineUpdate(deadline, old *int64, at *field.Path) (errs field.ErrorList, stop bool) {
 	switch {
 	case deadline == nil && old == nil:
@@ -156,9 +157,9 @@ func withAllowedChangesUndone(spec, old *v1.PodSpec) *v1.PodSpec {
 	return rest
 }
 
-// checkGatedUpdate allows the node selector and node affinity of a pod with scheduling gates to become stricter. It
-// then resets both fields to their old values in the new spec (rest), so that the caller's immutability check ignores
-// them. Pod affinity may not change, because matchLabelKeys were merged into it at creation.
+// checkGatedUpdate validates an update of a pod with scheduling gates. The node selector and node affinity may only
+// become stricter. It reverts both fields in its first argument, so that the caller's immutability check ignores them.
+// Pod affinity stays immutable, because matchLabelKeys are merged into it only at creation.
 func checkGatedUpdate(rest, old *v1.PodSpec, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if !equality.Semantic.DeepEqual(rest.NodeSelector, old.NodeSelector) {
@@ -199,8 +200,8 @@ func nodeTerms(a *v1.NodeAffinity) []v1.NodeSelectorTerm {
 	return a.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 }
 
-// checkNodeAffinityUpdate allows requirements to be added to existing terms. Terms are ORed, so adding or removing one
-// could widen the selection.
+// checkNodeAffinityUpdate allows node affinity only to become stricter, by adding requirements to existing terms. The
+// number of terms must not change: terms are ORed, so a new term could match more nodes.
 func checkNodeAffinityUpdate(affinity, old *v1.NodeAffinity, at *field.Path) field.ErrorList {
 	was, is := nodeTerms(old), nodeTerms(affinity)
 	if len(was) == 0 {

@@ -50,7 +50,7 @@ func PodTemplates() resource.Resource {
 	}
 }
 
-// podTemplateUpdateWarnings returns no warnings if only metadata changed.
+// podTemplateUpdateWarnings returns the warnings for an updated PodTemplate, or nil if only metadata changed.
 func podTemplateUpdateWarnings(t, old *v1.PodTemplate) []string {
 	if t.Generation == old.Generation {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// replicationControllers returns the API resource definition for ReplicationController. ReplicaSets replace it.
+// replicationControllers returns the API resource definition for ReplicationController, the predecessor of ReplicaSet.
 func replicationControllers() resource.Resource {
 	spec, status := corev1.ReplicationControllerSpec{}.SwaggerDoc(), corev1.ReplicationControllerStatus{}.SwaggerDoc()
 	return resource.Resource{
@@ -81,8 +81,8 @@ func defaultReplicationController(c *corev1.ReplicationController) {
 	podspec.DefaultTemplate(c.Spec.Template)
 }
 
-// checkReplicationControllerName validates metadata.name. For compatibility, it accepts any generateName (prefix is
-// true).
+// checkReplicationControllerName requires the name to be a DNS subdomain. If prefix is true, the name is a
+// generateName, and any value is accepted for compatibility.
 func checkReplicationControllerName(name string, prefix bool) []string {
 	if prefix {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// secrets returns the API resource definition for Secret. Its well-known types require certain keys.
+// secrets returns the API resource definition for Secret.
 func secrets() resource.Resource {
 	docs := corev1.Secret{}.SwaggerDoc()
 	return resource.Resource{

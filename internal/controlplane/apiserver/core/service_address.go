@@ -182,8 +182,8 @@ func inferPolicy(s, old *corev1.Service) *corev1.IPFamilyPolicy {
 	return &policy
 }
 
-// resolveReduction handles a downgrade from dual-stack. If the policy is SingleStack, it drops the secondary address
-// and family. Under any other policy, removing them is an error.
+// resolveReduction handles a Service update from dual-stack to single-stack. If ipFamilyPolicy is SingleStack, it drops
+// the secondary cluster IP and IP family. Otherwise it rejects an update that removes either of them.
 func resolveReduction(s, old *corev1.Service) field.ErrorList {
 	if old == nil {
 		return nil

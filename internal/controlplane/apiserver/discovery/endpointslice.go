@@ -64,8 +64,8 @@ func defaultEndpointSlice(s *discoveryv1.EndpointSlice) {
 	}
 }
 
-// dropTopology clears deprecatedTopology, which was replaced by nodeName and zone. A hostname entry that the stored
-// slice already had is moved to nodeName.
+// dropTopology clears each endpoint's deprecatedTopology, which was replaced by nodeName and zone. If nodeName is
+// unset, it is first filled in from the topology's hostname, provided that the stored slice already had that hostname.
 func dropTopology(s, old *discoveryv1.EndpointSlice) {
 	stored := sets.New[string]()
 	if old != nil {
@@ -86,8 +86,8 @@ func dropTopology(s, old *discoveryv1.EndpointSlice) {
 	}
 }
 
-// ownManagers lists the built-in EndpointSlice controllers. Their slices are not checked for non-canonical IP
-// addresses, because they are numerous and always canonical.
+// ownManagers lists the built-in EndpointSlice controllers. They write many addresses, always in canonical form, so the
+// check for non-canonical IP addresses skips their slices.
 var ownManagers = sets.New("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
 
 func warnEndpointSlice(s *discoveryv1.EndpointSlice) []string {

@@ -26,8 +26,8 @@ type Transport struct {
 
 var _ http.RoundTripper = (*Transport)(nil)
 
-// RoundTrip returns once the handler has written its header or returned. The handler runs until it returns or until the
-// request is canceled or the response body is closed.
+// RoundTrip runs the handler and returns as soon as the response header is available. The handler may keep streaming
+// the body. Its context is canceled when the request is canceled or the response body is closed.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t.Shortcut != nil {
 		if h := t.Shortcut(req, t.User); h != nil {
@@ -47,8 +47,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	select {
 	case <-w.wrote:
 	case <-ctx.Done():
-		// ctx is also canceled when the handler returns. The cancellation is not an error if the handler has already
-		// responded.
+		// Check for a response before reporting the cancellation, because ctx is also canceled when the handler returns
+		// normally.
 		select {
 		case <-w.wrote:
 		default:
@@ -163,7 +163,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// ReadFrom implements io.ReaderFrom, so that io.Copy does not call the ReadFrom method of a wrapped writer.
+// ReadFrom implements io.ReaderFrom by copying r to the response body with plain Write calls.
 func (w *writer) ReadFrom(r io.Reader) (int64, error) {
 	return bufio.NewReader(r).WriteTo(struct{ io.Writer }{w})
 }

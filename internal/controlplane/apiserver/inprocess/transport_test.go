@@ -19,7 +19,7 @@ func client(h http.HandlerFunc) *http.Client {
 	return &http.Client{Transport: &Transport{Handler: h, User: &user.DefaultInfo{Name: "me"}}}
 }
 
-func TestRequestAndAnswer(t *testing.T) {
+func TestRequestAndResponse(t *testing.T) {
 	c := client(func(w http.ResponseWriter, r *http.Request) {
 		resp, ok, err := Authenticator().AuthenticateRequest(r)
 		if !ok || err != nil {
@@ -82,7 +82,7 @@ func TestStream(t *testing.T) {
 	<-ended
 }
 
-func TestCancelEndsAWaitingReader(t *testing.T) {
+func TestCancelUnblocksReader(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := client(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusOK)

@@ -58,9 +58,9 @@ func TestNames(t *testing.T) {
 	})
 }
 
-// TestUntouched: paths that an update leaves alone exist in the kind, by the
-// names of JSON, as managed fields have them.
-func TestUntouched(t *testing.T) {
+// TestResetPathsExist checks that every path in Update.Reset exists in the kind. Paths use JSON field names, as managed
+// fields do.
+func TestResetPathsExist(t *testing.T) {
 	each(t, func(t *testing.T, r resource.Resource) {
 		ways := map[string]resource.Update{"update": r.Update}
 		for name, sub := range r.Subresources {
@@ -102,9 +102,9 @@ func hasPath(typ reflect.Type, path []string) bool {
 	return false
 }
 
-// TestAnything: no object makes a hook fail, defaults are set once, and what is
-// printed and selected by has a constant shape.
-func TestAnything(t *testing.T) {
+// TestHooksHandleArbitraryObjects checks with random objects that no hook fails, that defaulting is idempotent, and
+// that table rows and selectable fields have a constant shape.
+func TestHooksHandleArbitraryObjects(t *testing.T) {
 	now := metav1.NewTime(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
 	each(t, func(t *testing.T, r resource.Resource) {
 		s := &server{Resource: r}

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Error messages have upstream's wording, because clients match on it.
+// These validation messages must match upstream's, because clients compare the text.
 const (
 	Immutable  = "field is immutable"
 	NotInteger = "must be an integer"

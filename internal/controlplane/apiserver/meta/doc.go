@@ -5,7 +5,7 @@
 // for create, validation for update, and the table row. All of these functions are pure. Stateful work, such as cluster
 // IP allocation, is done by the server.
 //
-// Package registry implements the behavior common to all kinds: it clears the status on create, restores the fields
-// listed in Reset, maintains metadata.generation, and validates metadata. A kind's functions validate only
-// kind-specific fields.
+// A kind's functions validate only kind-specific fields. The registry package does the work common to all kinds: it
+// clears the status on create, restores the fields that an update must not change, maintains metadata.generation, and
+// validates metadata.
 package meta

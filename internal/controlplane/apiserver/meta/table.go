@@ -63,7 +63,7 @@ func Images() metav1.TableColumnDefinition {
 	return String("Images", "Images referenced by each container in the template.")
 }
 
-// PlainColumns returns the default columns, for kinds that have no custom table upstream.
+// PlainColumns returns the Name and Created At columns, for kinds that define no other columns upstream.
 func PlainColumns() []metav1.TableColumnDefinition {
 	return Table(Name(), metav1.TableColumnDefinition{Name: "Created At", Type: "date", Description: objectMeta["creationTimestamp"]})
 }

@@ -105,8 +105,8 @@ func terminate(ns *corev1.Namespace, o *metav1.DeleteOptions, now metav1.Time) {
 	setFinalizer(ns, metav1.FinalizerDeleteDependents, requestedFinalizer(o, metav1.DeletePropagationForeground, false))
 }
 
-// requestedFinalizer returns whether the options request the finalizer of a propagation policy, or nil if they leave it
-// unspecified.
+// requestedFinalizer reports whether the delete options select the given propagation policy, in which case the
+// namespace needs that policy's finalizer. It returns nil if the options specify no policy.
 func requestedFinalizer(o *metav1.DeleteOptions, policy metav1.DeletionPropagation, orphan bool) *bool {
 	//nolint:staticcheck // OrphanDependents is deprecated, not gone
 	if o.OrphanDependents != nil {

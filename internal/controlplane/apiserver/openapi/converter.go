@@ -37,9 +37,9 @@ func (c *Converter) Warm() error {
 	return c.err
 }
 
-// ObjectToTyped pairs obj with its schema. It validates apply configurations from clients against the schema, but skips
-// validation for Go structs, which cannot have unknown fields. The default converter validates structs before and after
-// each write, which costs as much as computing the managed fields diff.
+// ObjectToTyped converts obj to a TypedValue. It validates apply configurations against the schema. Unlike the default
+// converter, it does not validate Go structs: they cannot have unknown fields, and validating them on each write costs
+// as much as computing the managed fields diff.
 func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptions) (*typed.TypedValue, error) {
 	if err := c.Warm(); err != nil {
 		return nil, err
@@ -48,7 +48,8 @@ func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptio
 		return c.c.ObjectToTyped(obj, o...)
 	}
 	empty, err := c.emptyTyped(obj)
-	// Treat a Binding as empty: it is neither stored nor returned, so its managed fields are never seen.
+	// Skip the conversion of a Binding and return an empty value. A Binding is neither stored nor returned, so it needs
+	// no managed fields.
 	if _, binding := obj.(*corev1.Binding); err != nil || binding {
 		return empty, err
 	}
@@ -81,7 +82,7 @@ func (c *Converter) TypedToObject(v *typed.TypedValue) (runtime.Object, error) {
 	return c.c.TypedToObject(v)
 }
 
-// schemas returns the definitions, each marked with its group, version and kind.
+// schemas returns the generated OpenAPI schemas by name. The schema of each kind is tagged with its GroupVersionKind.
 func schemas(s *runtime.Scheme) map[string]*spec.Schema {
 	defs := definitions.GetOpenAPIDefinitions(func(name string) spec.Ref {
 		return spec.MustCreateRef("#/components/schemas/" + common.EscapeJsonPointer(name))

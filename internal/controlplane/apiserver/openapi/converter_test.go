@@ -31,8 +31,8 @@ func pod(containers ...string) *v1.Pod {
 	return p
 }
 
-// TestComparesAsTheLibraryDoes compares objects with and without the validation that ObjectToTyped leaves out.
-func TestComparesAsTheLibraryDoes(t *testing.T) {
+// TestComparisonMatchesDefaultConverter compares objects with and without the validation that ObjectToTyped leaves out.
+func TestComparisonMatchesDefaultConverter(t *testing.T) {
 	c := newConverter(t)
 	changed := pod("a", "b")
 	changed.Spec.Containers[0].Image, changed.Status.Phase = "j", v1.PodRunning
@@ -65,7 +65,7 @@ func TestComparesAsTheLibraryDoes(t *testing.T) {
 	}
 }
 
-func TestValidatesWhatIsApplied(t *testing.T) {
+func TestValidatesApplyConfigurations(t *testing.T) {
 	c := newConverter(t)
 	applied := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Pod", "spec": map[string]any{"unknown": "field"}}}
 	if _, err := c.ObjectToTyped(applied, typed.AllowDuplicates); err == nil {

@@ -90,7 +90,8 @@ func (c *customV3) publish(gv string) {
 		return
 	}
 	c.service.UpdateGroupVersionLazy(gv, cached.Once(cached.Func(func() (*spec3.OpenAPI, string, error) {
-		// A random ETag suffices, because clients never see it; they get a hash of the content.
+		// Return a random string as the cache's ETag. It is only used internally; the ETag sent to clients is a content
+		// hash.
 		return specs.merge(), rand.Text(), nil
 	})))
 }

@@ -154,13 +154,12 @@ func (h *Handler) serveV2(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(merged))
 }
 
-// leastDefinitions is a size in bytes that reveals, without parsing, whether an OpenAPI document has any custom
-// resources. In both JSON and protobuf, an empty document is smaller and any other is larger.
+// leastDefinitions is a size threshold in bytes. An OpenAPI document below this size, in JSON or protobuf, defines no
+// custom resources, so it need not be parsed.
 const leastDefinitions = 200
 
-// merge adds the specifications of custom resources to the prebuilt document. Protobuf
-// messages are merged by concatenation; of JSON documents only the definitions and
-// paths are merged.
+// merge adds the OpenAPI document of custom resources to the prebuilt document. For protobuf, it concatenates the two
+// messages. For JSON, it merges only the "definitions" and "paths" objects.
 func merge(e *encoding, staticGzip, custom []byte) ([]byte, error) {
 	static, err := gunzip(staticGzip)
 	if err != nil {

@@ -57,8 +57,8 @@ func (d decoder) Decode(data []byte, defaults *schema.GroupVersionKind, into run
 	return d.Decoder.Decode(data, defaults, into)
 }
 
-// typeOf returns the Go type that the serializer will decode, or nil if decoding will fail. The kind in the body takes precedence
-// over the URL. A missing kind or version is taken from the defaults, then from the destination object.
+// typeOf returns the Go type that the serializer will decode a request body into, or nil if decoding will fail. It takes the
+// kind and version from the first source that has them: the body, the defaults (from the URL), or the destination object.
 func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVersionKind, into runtime.Object) reflect.Type {
 	var fallbacks []schema.GroupVersionKind
 	if defaults != nil {
@@ -67,7 +67,8 @@ func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVers
 	if into != nil {
 		kinds, _, err := d.scheme.ObjectKinds(into)
 		if err != nil {
-			return reflect.TypeOf(into).Elem() // the serializer decodes directly into an unregistered type
+			// If the destination's type is not in the scheme, the serializer decodes directly into that type.
+			return reflect.TypeOf(into).Elem()
 		}
 		fallbacks = append(fallbacks, kinds...)
 	}

@@ -1,6 +1,6 @@
-// Package quantities rejects request bodies with quantities that are out of range (see kube/quantity). Decoding would already
-// parse the quantities, so this package scans the raw body first. The scan uses the Go type to find quantity fields, because the
-// same text is harmless elsewhere, such as in a label.
+// Package quantities rejects request bodies with huge resource quantities, such as "1e999999999", which take hours to
+// parse (see kube/quantity). Decoding parses quantities, so the raw body is scanned before it is decoded. Only fields
+// whose Go type is a quantity are checked; the same text in a label is harmless.
 //
 // JSON, YAML and protobuf are covered. The server does not accept CBOR.
 package quantities

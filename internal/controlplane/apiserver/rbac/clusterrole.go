@@ -53,7 +53,8 @@ func checkClusterRole(r, old *rbacv1.ClusterRole) field.ErrorList {
 	return errs
 }
 
-// lenientSelector returns the first stored aggregation selector that is invalid under the current rules, or nil.
+// lenientSelector returns the stored ClusterRole's first invalid aggregation selector, or nil. If there is one, updates
+// of the role may contain invalid label values.
 func lenientSelector(old *rbacv1.ClusterRole) *metav1.LabelSelector {
 	if old == nil || old.AggregationRule == nil {
 		return nil

@@ -33,7 +33,8 @@ func apiServices() resource.Resource {
 		Default:      meta.Default(defaultAPIService),
 		Prepare:      meta.Prepare(prepareAPIService),
 		Check:        meta.Check(checkAPIService),
-		CheckName:    func(name string, _ bool) []string { return content.IsPathSegmentName(name) }, // checkNames verifies that the name matches the spec
+		// Require only a valid path segment here. checkNames separately requires the name "<version>.<group>".
+		CheckName: func(name string, _ bool) []string { return content.IsPathSegmentName(name) },
 		Update: resource.Update{
 			CheckUpdate: meta.CheckUpdate(func(s, _ *registrationv1.APIService) field.ErrorList { return checkAPIService(s) }),
 			Reset:       [][]string{{"status"}},

@@ -44,7 +44,7 @@ type Backend struct {
 	mu      sync.Mutex
 	cachers []*cacher.Cacher
 
-	unreadable chan *UnreadableError // holds the first error
+	unreadable chan *UnreadableError // holds the first error from decrypting a stored value
 }
 
 type stoppableCompactor interface {
@@ -163,8 +163,8 @@ func (b *Backend) store(c *storagebackend.ConfigForResource, prefix string, newF
 	return s, sync.OnceFunc(s.Close), nil
 }
 
-// cached returns a decorator that serves reads and watches from a watch cache. It calls created() with the new cache.
-// The cache watches etcd on the gRPC stream named watchStream.
+// cached returns a StorageDecorator that adds a watch cache, and passes the new cache to the created callback. The
+// watchStream argument names the gRPC stream on which the cache watches etcd.
 func (b *Backend) cached(watchStream string, created func(*cacher.Cacher)) generic.StorageDecorator {
 	return func(c *storagebackend.ConfigForResource, prefix string, key func(runtime.Object) (string, error),
 		newFunc, newList func() runtime.Object, attrs storage.AttrFunc, triggers storage.IndexerFuncs, indexers *cache.Indexers) (storage.Interface, factory.DestroyFunc, error) {
@@ -228,16 +228,16 @@ func (b *Backend) addCacher(c *cacher.Cacher) {
 // fillTimeout bounds how long the first request for a custom resource waits for its watch cache.
 const fillTimeout = 2 * time.Second
 
-// fill waits until a watch cache is initialized. Without the wait, the first list would fail and the apiextensions
-// server would abandon a CRD deletion. If fillTimeout expires, requests get the cache's usual retriable error.
+// fill waits up to fillTimeout for a custom resource's watch cache to initialize. Until then, lists fail with a retriable
+// error. The wait matters when a CRD is deleted: the apiextensions server abandons the deletion if its list fails.
 func fill(c *cacher.Cacher) {
 	ctx, cancel := context.WithTimeout(context.Background(), fillTimeout)
 	defer cancel()
 	_ = c.Wait(ctx)
 }
 
-// announceFeatures triggers the etcd feature detection in k8s.io/apiserver. Detection queries each client endpoint, so
-// an embedded etcd, which has no endpoints, gets a placeholder.
+// announceFeatures makes k8s.io/apiserver detect whether etcd supports watch progress requests. The detection loops
+// over the client's endpoints. The client of an embedded etcd has no endpoints, so it is given a dummy one.
 func announceFeatures(c *clientv3.Client) {
 	if len(c.Endpoints()) == 0 {
 		etcdfeature.DefaultFeatureSupportChecker.CheckClient(c.Ctx(), embeddedEndpoint{c}, storage.RequestWatchProgress)

@@ -10,14 +10,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The k8s.io/apiserver watch cache buffers as few as 20 events per watcher. When the buffer is full, the cache waits at most
-// 100 ms and then closes the watch. All watchers of a resource share this time budget, which refills by 50 ms per second. A
-// burst of writes can exhaust the budget even if the client reads promptly. None of these limits is configurable, so
-// bufferedWatch adds its own queue.
+// These constants configure the event queue of bufferedWatch. Without the queue, a burst of writes can make the
+// k8s.io/apiserver watch cache drop even a fast watcher. The cache buffers as few as 20 events per watcher, and waits
+// at most 100 ms for a full buffer to drain. All watchers of a resource share those 100 ms, which refill at 50 ms per
+// second. None of this is configurable.
 const (
 	// maxBacklog is the maximum number of events queued for a client. Queued events share their objects with the watch cache.
 	maxBacklog = 1000
-	// stallTimeout closes the watch of a client that reads nothing while events are queued.
+	// stallTimeout is how long a client may leave queued events unread before its watch is closed.
 	stallTimeout = 30 * time.Second
 	// maxFruitlessResumes limits how many times in a row a closed watch is reopened without delivering an event.
 	maxFruitlessResumes = 3
@@ -26,8 +26,8 @@ const (
 	resultBuffer = 8
 )
 
-// bufferedWatch drains a watch on the watch cache into a queue. The cache may still close the watch if the queue is full or the
-// process is starved of CPU. In that case bufferedWatch resumes from the last event, using the cache's history.
+// bufferedWatch queues events between the watch cache and a client. If the queue is full or the process is starved of
+// CPU, the cache may close the underlying watch. bufferedWatch then reopens it from the last event received.
 type bufferedWatch struct {
 	result chan watch.Event
 	cancel context.CancelFunc
@@ -36,7 +36,7 @@ type bufferedWatch struct {
 
 func (w bufferedWatch) ResultChan() <-chan watch.Event { return w.result }
 
-// Stop returns when the cache's watch has been stopped.
+// Stop stops the underlying watch and waits for it to finish.
 func (w bufferedWatch) Stop() {
 	w.cancel()
 	<-w.done
@@ -107,9 +107,9 @@ func (w bufferedWatch) forward(ctx context.Context, source *watchSource) {
 type watchSource struct {
 	open    openWatch
 	options storage.ListOptions
-	current watch.Interface // nil after the last watch has ended
-	// position is the resource version to resume from. It is empty after an error. If the watch starts by sending the existing
-	// objects, which are not ordered by version, it is also empty until the first bookmark.
+	current watch.Interface // the underlying watch; nil if it was closed and not reopened
+	// position is the resource version to resume from, or "" if the watch cannot be resumed. It cannot be resumed after an
+	// error, or during its initial events, which are not ordered by version. The first bookmark ends that initial phase.
 	position  string
 	fruitless int
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTogether(t *testing.T) {
+func TestAlign(t *testing.T) {
 	for _, c := range []struct{ now, d, want time.Duration }{
 		{now: 0, d: 100 * time.Millisecond, want: progressPeriod},
 		{now: 0, d: 0, want: 0},

@@ -12,9 +12,8 @@ import (
 // maxDepth is the JSON decoder's nesting limit (sigs.k8s.io/json).
 const maxDepth = 10000
 
-// nestingCodec rejects objects that are nested too deeply to be decoded again. The server adds managedFields to the
-// client's object, so an object may exceed the limit only once it is stored. One such object would make every list of
-// its resource fail.
+// nestingCodec rejects an object that exceeds the JSON decoder's nesting limit, because one undecodable object in etcd makes
+// every list of its resource fail. A request that was within the limit can exceed it after the server adds managedFields.
 type nestingCodec struct{ runtime.Codec }
 
 func (c nestingCodec) Encode(obj runtime.Object, w io.Writer) error {

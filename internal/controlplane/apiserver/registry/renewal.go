@@ -20,36 +20,35 @@ type watchCache struct {
 	cacher  *cacher.Cacher
 	destroy func()
 
-	changes atomic.Int64 // objects stored since the last check of whether to replace this cache
+	changes atomic.Int64 // number of object changes since the last periodic check for a burst
 	watches atomic.Int64 // number of open watches
 }
 
 // renewedCache is a storage that replaces its watch cache after a burst of changes, to free the cache's event history.
 //
-// The k8s.io/apiserver cache grows to hold every object version from its busiest eventsHistoryWindow, and evicts
-// versions only as newer ones arrive: 300 MB remain after 1,800 pods were created and deleted. Replacing the cache does
-// not close any watches. The old cache keeps serving existing watches until their clients close them, which informers
-// do within ten minutes.
+// The event history of a k8s.io/apiserver watch cache grows during a burst, and old events are evicted only by new ones. For
+// example, 300 MB stay in use after creating and deleting 1,800 pods. Replacing the cache frees this memory without closing
+// any watches: the old cache serves its watches until the clients close them. Informers do so within ten minutes.
 type renewedCache struct {
 	create  func() (*watchCache, error)
 	current atomic.Pointer[watchCache]
-	peak    int64 // most changes that the current cache saw in one eventsHistoryWindow
+	peak    int64 // the current cache's peak rate, in object changes per eventsHistoryWindow
 
 	mu      sync.Mutex  // held while retiring a cache or choosing the cache for a watch
 	retired *watchCache // the previous cache, or nil
-	// Until the time resumableUntil, the previous cache still serves new watches that start before revision
-	// currentFrom, because the current cache may lack those events.
+	// currentFrom is the oldest revision that the current cache is known to cover. A watch that starts at an older
+	// revision goes to the previous cache, until the resumableUntil deadline passes.
 	currentFrom    uint64
 	resumableUntil time.Time
 }
 
 const (
-	// A burst is at least minBurst changes within one eventsHistoryWindow. The burst is over once the rate drops to
-	// 1/calmFactor of its peak.
+	// A burst of writes begins at minBurst changes per eventsHistoryWindow. It ends when the rate falls to the peak
+	// rate divided by calmFactor.
 	minBurst, calmFactor = 1000, 16
-	// resumePeriod is how long a replaced watch cache still accepts new watches. It is long enough for every client to
-	// get a bookmark from which it can resume on the new cache: etcd progress reports and bookmarks each come once a
-	// minute. It is also longer than any non-watch request.
+	// resumePeriod is how long a replaced watch cache still accepts new watches. It gives clients time to receive a
+	// bookmark that is recent enough for the new cache. That takes an etcd progress notification and then a bookmark,
+	// each sent once a minute. The period must also outlast any non-watch request.
 	resumePeriod = 3 * time.Minute
 	// renewalTimeout bounds the wait for a new cache to initialize.
 	renewalTimeout = time.Minute
@@ -93,8 +92,8 @@ func (r *renewedCache) look(ctx context.Context, now time.Time) error {
 	if r.peak < minBurst || changes*calmFactor > r.peak || r.retired != nil || memory.Short() {
 		return nil
 	}
-	// While both caches exist, all objects are in memory twice. Replace the cache only if its event history is much
-	// larger than the number of current objects.
+	// Replacing the watch cache temporarily keeps every object in memory twice. That pays off only if the event history
+	// to be freed has far more entries than there are objects.
 	if stats, err := r.Stats(ctx); err != nil || r.peak < 4*stats.ObjectCount {
 		return err
 	}
@@ -110,8 +109,8 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	defer cancel()
 	var from uint64
 	if err = next.cacher.Wait(ctx); err == nil {
-		// This revision is no older than the new cache's initial list, so the new cache can serve watches that start
-		// from it.
+		// Record the current etcd revision. The new cache is already initialized, so it can serve any watch that starts
+		// at this revision or later.
 		from, err = next.GetCurrentResourceVersion(ctx)
 	}
 	if err != nil {
@@ -124,7 +123,8 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// takeUnused removes and returns the previous watch cache if it has no watches and no longer accepts new ones.
+// takeUnused removes and returns the replaced watch cache once it can be destroyed: its resumePeriod is over and it has
+// no open watches. Otherwise it returns nil.
 func (r *renewedCache) takeUnused(now time.Time) (unused *watchCache) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,7 +134,7 @@ func (r *renewedCache) takeUnused(now time.Time) (unused *watchCache) {
 	return unused
 }
 
-// Watch starts a buffered watch, which stays open during bursts of events.
+// Watch starts a watch with an extra event queue, so that the cache does not close it during a burst of events.
 func (r *renewedCache) Watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
 	return newBufferedWatch(ctx, func(ctx context.Context, o storage.ListOptions) (watch.Interface, error) { return r.watch(ctx, key, o) }, o)
 }
@@ -142,7 +142,8 @@ func (r *renewedCache) Watch(ctx context.Context, key string, o storage.ListOpti
 // watch starts a watch on the current cache, or on the previous cache if the requested resource version predates the
 // current cache.
 func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
-	from, _ := r.Versioner().ParseResourceVersion(o.ResourceVersion) // c.Watch reports an invalid resource version
+	// Ignore parse errors here. The Watch call below rejects an invalid resource version.
+	from, _ := r.Versioner().ParseResourceVersion(o.ResourceVersion)
 	r.mu.Lock()
 	c := r.current.Load()
 	if r.retired != nil && 0 < from && from < r.currentFrom && time.Now().Before(r.resumableUntil) {
@@ -161,9 +162,9 @@ func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOpti
 	})}, nil
 }
 
-// countedWatch is a watch that is counted among its cache's open watches. Once stopped, it holds no reference to the
-// cache. Informers retain their first watch forever, so such a reference would keep a replaced cache from being garbage
-// collected.
+// countedWatch is a watch that decrements its cache's count of open watches when it is stopped. Stop also drops the
+// reference to the cache, so that a replaced cache can be garbage collected. This matters because an informer holds on
+// to its first watch forever.
 type countedWatch struct {
 	events <-chan watch.Event
 	stop   func()

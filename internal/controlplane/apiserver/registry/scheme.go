@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// Group is an API group with its versions, the preferred one first. If a kind exists in several versions, the first
-// such version is its hub, the version that the handlers use internally.
+// Group is an API group with its versions in order of preference. Handlers represent each kind internally in the most
+// preferred version that has the kind (the hub version).
 type Group struct {
 	Name        string
 	Versions    []string
@@ -120,8 +120,8 @@ func (s *Scheme) addResource(r resource.Resource) {
 		}))
 }
 
-// StorageCodec returns the codec for values in etcd: protobuf of version gv. Decoded objects have no kind and version,
-// because in a list response only the list itself has them.
+// StorageCodec returns the codec that stores objects in etcd, as protobuf in version gv. It clears kind and apiVersion
+// when decoding, because the items of a list response must not have these fields.
 func (s *Scheme) StorageCodec(gv schema.GroupVersion) (runtime.Codec, runtime.GroupVersioner) {
 	info, ok := runtime.SerializerInfoForMediaType(s.Codecs.SupportedMediaTypes(), runtime.ContentTypeProtobuf)
 	if !ok {

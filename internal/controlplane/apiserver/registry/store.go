@@ -56,9 +56,9 @@ func (s *Store) warnOfOrphans(ctx context.Context, o *metav1.DeleteOptions) {
 	warning.AddWarning(ctx, "", s.r.OrphanWarning)
 }
 
-// withAskedGrace wraps the validation callback so that every deletion attempt starts with the grace period that the
-// client requested. The first attempt uses a cached, possibly stale object. If the stale pod appears unscheduled, that
-// attempt sets the grace period to 0, which must not carry over to the retry.
+// withAskedGrace wraps the validation callback so that each deletion attempt restores the grace period that the client
+// requested. An earlier attempt may have overwritten it. For example, the first attempt sets it to 0 if a stale cached
+// pod appears to be unscheduled.
 func withAskedGrace(check rest.ValidateObjectFunc, o *metav1.DeleteOptions) rest.ValidateObjectFunc {
 	if o == nil {
 		return check

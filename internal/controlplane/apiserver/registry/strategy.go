@@ -103,8 +103,8 @@ func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object)
 	}
 }
 
-// reset copies spec, status or metadata back from the stored object, for an update that must not change that field. It
-// ignores nested paths, which the resource's own functions restore.
+// reset discards an update's changes to a top-level field (spec, status or metadata) by copying the field from old to
+// obj. It ignores nested paths; each resource's own hooks restore those.
 func (s strategy) reset(path []string, obj, old runtime.Object) {
 	if len(path) != 1 {
 		return
@@ -176,8 +176,8 @@ func (s strategy) WarningsOnUpdate(ctx context.Context, obj, old runtime.Object)
 	return s.update.WarnUpdate(ctx, obj, old)
 }
 
-// GetResetFields returns the fields that server-side apply through this endpoint never
-// owns.
+// GetResetFields returns the fields that this endpoint cannot change, so that server-side apply does not record
+// ownership of them.
 func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	if len(s.update.Reset) == 0 {
 		return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// TestGracePeriodAfterAnOutdatedState checks a deletion that the library tries with a cached pod without a node, and then
+// TestGracePeriodAfterStaleRead checks a deletion that the library tries with a cached pod without a node, and then
 // with the newest state of it.
-func TestGracePeriodAfterAnOutdatedState(t *testing.T) {
+func TestGracePeriodAfterStaleRead(t *testing.T) {
 	pods := graceful{strategy{r: resource.Resource{Delete: func(obj runtime.Object, asked *int64) (int64, bool) {
 		switch {
 		case obj.(*v1.Pod).Spec.NodeName == "":

@@ -8,10 +8,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// withoutCache lists the resources without a watch cache, whose reads and watches go to etcd. Events are numerous,
-// rarely read, and expire. The others have few objects that rarely change, and in-process components read them from
-// informers. On an idle server, a cache would cost more than direct watches: each cache needs memory, a timer every
-// second, and a response to every progress request.
+// withoutCache lists the resources that are served directly from etcd, because a watch cache would not pay off. Even an idle
+// cache costs memory, a timer every second, and etcd progress notifications. Events are listed because they are numerous,
+// short-lived and rarely read. The other resources have few objects, rarely change, and are read through informers.
 var withoutCache = map[schema.GroupResource]bool{
 	{Resource: "events"}:                         true,
 	{Group: "events.k8s.io", Resource: "events"}: true,

@@ -20,7 +20,8 @@ func (e *UnreadableError) Error() string {
 }
 func (e *UnreadableError) Unwrap() error { return e.Err }
 
-// watchedTransformer reports values that it cannot decrypt, which a watch cache would otherwise retry forever.
+// watchedTransformer wraps a Transformer and reports decryption failures to a callback. The watch cache itself does not
+// report them; it retries forever.
 type watchedTransformer struct {
 	value.Transformer
 	report func(*UnreadableError)
@@ -34,11 +35,11 @@ func (t watchedTransformer) TransformFromStorage(ctx context.Context, data []byt
 	return out, stale, err
 }
 
-// keyServerFailed reports whether data may be readable later: a key management
-// service (KMS) is configured for it and did not respond.
+// keyServerFailed reports whether decrypting data failed because its key management service (KMS) did not respond. Such
+// a failure may be temporary.
 func keyServerFailed(data []byte, err error) bool {
-	// These strings come from k8s.io/apiserver: the prefix of KMS-encrypted values, the error when no configured
-	// provider matches, and the error when encryption is not configured.
+	// Match KMS-encrypted values, but exclude two k8s.io/apiserver errors that indicate misconfiguration: no provider
+	// matches the value, or encryption is not configured at all.
 	return bytes.HasPrefix(data, []byte("k8s:enc:kms:")) &&
 		!strings.Contains(err.Error(), "no matching prefix found") &&
 		!strings.Contains(err.Error(), "identity transformer")

@@ -8,19 +8,20 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// These are the names of the gRPC streams for etcd watches. Watches of one client share a stream unless their request
-// metadata differs, and etcd answers a progress request on every watch of the stream. Uncached watches use a separate
-// stream, because they would otherwise send their clients a bookmark whenever a watch cache requests progress.
+// These constants name the gRPC streams for etcd watches. Cached and uncached watches use separate streams, because
+// etcd sends a requested progress notification to every watch on a stream. On a shared stream, each progress request
+// from a watch cache would send a needless bookmark to the clients of uncached watches.
 //
-// Caches that are created later (for custom resources, or as replacements) each get their own stream. etcd ignores
-// progress requests until every watch on the stream has reached its start revision, which a new watch does only at the
-// next write. On a shared stream, the other caches could not confirm until then that they are current.
+// A watch cache created after startup gets a dedicated stream, so that it cannot stall the other caches. Caches rely on
+// etcd progress requests to confirm that they are current. After a new watch joins a stream, etcd ignores that stream's
+// progress requests until the next write.
 const (
 	cachedStream   = "cached"
 	uncachedStream = "uncached"
 )
 
-// streamHeader is the gRPC metadata key that forces watches onto separate streams. The etcd server ignores it.
+// streamHeader is the gRPC metadata key that holds a watch's stream name. The etcd client opens a separate stream for
+// each distinct set of metadata. The etcd server ignores the key.
 const streamHeader = "proa-watch-stream"
 
 // withWatchStream returns a client that reuses c's connection but runs its watches on the named gRPC stream.

@@ -43,8 +43,8 @@ func allocated(allocation *resourcev1.AllocationResult) sets.Set[deviceID] {
 	return ids
 }
 
-// dropDeallocatedStatus drops the status of devices that the claim no longer has, so
-// that clients can deallocate without knowing what drivers reported.
+// dropDeallocatedStatus removes the status.devices entries of devices that the update deallocates, so that the client
+// does not have to remove the drivers' entries itself.
 func dropDeallocatedStatus(claim, old *resourcev1.ResourceClaim) {
 	gone := allocated(old.Status.Allocation).Difference(allocated(claim.Status.Allocation))
 	claim.Status.Devices = slices.DeleteFunc(claim.Status.Devices, func(s resourcev1.AllocatedDeviceStatus) bool {
@@ -115,7 +115,8 @@ func checkAllocation(path *field.Path, allocation *resourcev1.AllocationResult, 
 			func(path *field.Path, r resourcev1.DeviceRequestAllocationResult) field.ErrorList {
 				return checkResult(path, r, names)
 			}),
-		checkList(devices.Child("config"), allocation.Devices.Config, 2*resourcev1.DeviceConfigMaxSize, // room for both the class's and the claim's configurations
+		// The limit is doubled, because an allocation combines the configurations of the DeviceClass and the claim.
+		checkList(devices.Child("config"), allocation.Devices.Config, 2*resourcev1.DeviceConfigMaxSize,
 			func(path *field.Path, c resourcev1.DeviceAllocationConfiguration) field.ErrorList {
 				return meta.Join(
 					meta.OneOf(path.Child("source"), c.Source, resourcev1.AllocationConfigSourceClaim, resourcev1.AllocationConfigSourceClass),

@@ -138,8 +138,8 @@ func checkOneValue(path *field.Path, a resourcev1.DeviceAttribute) field.ErrorLi
 	return field.ErrorList{field.Invalid(path, "{"+strings.Join(set, ", ")+"}", "must specify exactly "+types)}
 }
 
-// checkDeviceNodes validates the node selection of a device, which only slices with
-// perDeviceNodeSelection allow.
+// checkDeviceNodes validates a device's nodeName, nodeSelector and allNodes. They may be set only if the ResourceSlice
+// has perDeviceNodeSelection (ownNodes is true).
 func checkDeviceNodes(path *field.Path, d resourcev1.Device, ownNodes bool) field.ErrorList {
 	const one = "exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when `perDeviceNodeSelection` is set to true in the ResourceSlice spec"
 	if !ownNodes {
@@ -170,8 +170,8 @@ func checkNodeName(path *field.Path, name string) field.ErrorList {
 	return meta.Invalid(path, name, apivalidation.NameIsDNSSubdomain(name, false))
 }
 
-// onlyTrue validates an optional boolean field that must be true if present. If it is true, onlyTrue appends its name
-// to the list of fields that are set, and returns that list.
+// onlyTrue validates a boolean union member that must be nil or true. If it is false, an error is appended to errs. If
+// it is true, its name is appended to the list of set members. Both lists are returned.
 func onlyTrue(errs field.ErrorList, set []string, path *field.Path, name string, flag *bool) (field.ErrorList, []string) {
 	switch {
 	case flag == nil:

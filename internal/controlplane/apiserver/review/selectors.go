@@ -14,9 +14,9 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// fieldRequirements converts the field selector of an access review. It returns the requirements that it recognizes,
-// and an error for any others. The review can proceed without those, because omitting a requirement only asks for
-// broader access.
+// fieldRequirements converts the field selector of an access review. It skips requirements that it does not recognize
+// and reports them in the error. The partial result is safe to authorize: it selects more objects, so the check can
+// only become stricter.
 func fieldRequirements(s *authorizationv1.FieldSelectorAttributes) (fields.Requirements, error) {
 	if s == nil {
 		return nil, nil

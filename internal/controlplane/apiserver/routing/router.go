@@ -20,7 +20,7 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// Router is the route selector of a restful.Container, for the API versions installed through it. The zero value is
+// Router is a restful.RouteSelector that creates routes on first use. Add API versions with Install. The zero value is
 // ready for use.
 type Router struct {
 	versions  map[string]*endpoints.APIGroupVersion // keyed by web service root path
@@ -125,8 +125,9 @@ type resourceWithoutVerbs interface {
 	rest.SingularNameProvider
 }
 
-// completeRegistry is an equivalent-resource registry that already has all kinds, so it ignores new registrations.
-// Admission webhooks need all kinds to match requests, even for versions whose routes have not been created yet.
+// completeRegistry is an EquivalentResourceRegistry that ignores new registrations, because all kinds were registered
+// up front. Registration cannot wait for the lazily created routes: admission webhooks need every version of a kind to
+// match requests.
 type completeRegistry struct {
 	runtime.EquivalentResourceMapper
 }

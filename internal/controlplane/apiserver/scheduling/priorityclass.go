@@ -26,7 +26,7 @@ func priorityClasses() resource.Resource {
 		New:          func() runtime.Object { return &schedulingv1.PriorityClass{} },
 		NewList:      func() runtime.Object { return &schedulingv1.PriorityClassList{} },
 		Generation:   true,
-		// Never increment the generation: only the description may change.
+		// Return a constant so that metadata.generation never increases. The value and preemptionPolicy are immutable.
 		SpecOf:  func(runtime.Object) any { return nil },
 		Default: meta.Default(func(c *schedulingv1.PriorityClass) { meta.SetDefault(&c.PreemptionPolicy, corev1.PreemptLowerPriority) }),
 		Check:   meta.Check(checkPriorityClass),

@@ -87,7 +87,7 @@ func checkStorageVersionMigrationStatus(m, old *storagemigrationv1.StorageVersio
 	return errs
 }
 
-// hasCondition reports whether the condition is true.
+// hasCondition reports whether m has a condition of type t with status True.
 func hasCondition(m *storagemigrationv1.StorageVersionMigration, t storagemigrationv1.MigrationConditionType) bool {
 	for _, c := range m.Status.Conditions {
 		if c.Type == string(t) && c.Status == metav1.ConditionTrue {

@@ -50,7 +50,7 @@ func (c connection) session(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// portForward serves SPDY, optionally tunneled over a WebSocket.
+// portForward proxies a port-forward session to the node. The client may use SPDY, or SPDY tunneled over a WebSocket.
 func (c connection) portForward(w http.ResponseWriter, r *http.Request) {
 	pass := http.HandlerFunc(c.pass)
 	translator.NewTranslatingHandler(pass, translator.NewTunnelingHandler(pass), wsstream.IsWebSocketRequestWithTunnelingProtocol).ServeHTTP(w, r)
@@ -94,7 +94,7 @@ type rejectedSession struct {
 func (r *rejectedSession) Header() http.Header    { return r.header }
 func (r *rejectedSession) WriteHeader(status int) { r.status = status }
 
-// maxReason limits how much of a node's response is kept.
+// maxReason is the maximum number of bytes kept from the response body when a node rejects a session.
 const maxReason = 32 << 10
 
 func (r *rejectedSession) Write(p []byte) (int, error) {

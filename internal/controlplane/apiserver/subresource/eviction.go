@@ -25,7 +25,8 @@ import (
 // Eviction serves pods/eviction, which deletes a pod if its PodDisruptionBudget allows
 // that.
 type Eviction struct {
-	Pods    rest.StandardStorage // storage of pods/status, because eviction sets a condition before deleting the pod
+	// Pods must be the pods/status storage, because eviction sets a status condition before deleting the pod.
+	Pods    rest.StandardStorage
 	Budgets policyclient.PodDisruptionBudgetsGetter
 }
 
@@ -78,7 +79,9 @@ func (e Eviction) Create(ctx context.Context, name string, obj runtime.Object, c
 		}
 		use := options
 		if !pinned && pod.Status.Phase == corev1.PodPending && pod.DeletionTimestamp.IsZero() {
-			use = withResourceVersion(options, pod.ResourceVersion) // fail the delete if the pod changed since it was read; it may now be ready
+			// A pending pod bypasses the disruption budget, but may have become ready since it was read. Delete it only
+			// if it is unchanged.
+			use = withResourceVersion(options, pod.ResourceVersion)
 		}
 		return e.delete(ctx, name, use)
 	})

@@ -35,7 +35,7 @@ type Kubelet struct {
 // because a node could report another node's address.
 type peer struct {
 	node     string
-	insecure bool // for logs with insecureSkipTLSVerifyBackend
+	insecure bool // skip certificate verification, for log requests that set insecureSkipTLSVerifyBackend
 }
 
 // transportKey is the key of the transport cache. It includes the TLS configuration, so that a transport is never
@@ -75,8 +75,8 @@ func (k *Kubelet) SetTLS(c *tls.Config) {
 	k.transports.Clear()
 }
 
-// transport returns a transport that accepts only the serving certificate of the given node. Call urlAt first, which
-// checks that TLS is configured.
+// transport returns a transport that accepts only the serving certificate of the given node. TLS must be configured;
+// callers ensure this by calling k.urlAt first.
 func (k *Kubelet) transport(to peer) *http.Transport {
 	key := transportKey{to, k.tls.Load()}
 	if cached, ok := k.transports.Get(key); ok {

@@ -57,7 +57,7 @@ func plainTransport() *http.Transport {
 	return transportWith(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // explained above
 }
 
-// NodeProxy serves nodes/proxy: the node agent, or another port of the node.
+// NodeProxy serves nodes/proxy, which forwards requests to the node agent or to another port on the node.
 func NodeProxy(k *Kubelet) rest.Storage {
 	plain := plainTransport()
 	return Proxy{

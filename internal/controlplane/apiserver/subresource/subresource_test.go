@@ -24,7 +24,7 @@ func pod(containers ...string) *corev1.Pod {
 	return p
 }
 
-func TestWhichContainer(t *testing.T) {
+func TestContainerSelection(t *testing.T) {
 	p := pod("a", "b")
 	p.Spec.InitContainers = []corev1.Container{{Name: "i"}}
 	for _, c := range []struct {

@@ -77,7 +77,7 @@ func readable(err error) error {
 func (a *Authenticator) audiences(ctx context.Context, of authenticator.Audiences) (authenticator.Audiences, error) {
 	own := authenticator.Audiences(a.issuer.Audiences)
 	if len(of) == 0 {
-		of = own // legacy tokens have no audiences
+		of = own // a legacy token has no audiences, so assume the API server's
 	}
 	asked, ok := authenticator.AudiencesFrom(ctx)
 	if !ok {

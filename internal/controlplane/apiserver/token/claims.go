@@ -6,7 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// claims are the JWT claims of a token. Other software reads them, so the names are upstream's.
+// claims holds the JWT claims of a service account token. The claim names must match upstream's, because other software
+// reads them.
 type claims struct {
 	jwt.RegisteredClaims
 	Kubernetes *boundObjects `json:"kubernetes.io,omitempty"`

@@ -103,7 +103,7 @@ func (i *Issuer) Configuration(external string) http.Handler {
 	})
 }
 
-// Keys returns a handler of the public keys (JWKS).
+// Keys returns a handler that serves the public keys as a JSON Web Key Set (JWKS).
 func (i *Issuer) Keys() http.Handler {
 	return document("application/jwk-set+json", func() any { return map[string]any{"keys": i.keys.Load().jwks} })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
-// Stores looks up objects in the server's own storage.
+// Stores implements Lookup by reading directly from the API server's storage.
 type Stores struct{ Accounts, Pods, Secrets, Nodes rest.Getter }
 
 var _ Lookup = Stores{}

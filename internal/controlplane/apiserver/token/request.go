@@ -36,8 +36,8 @@ const (
 	minLifetime     = 10 * 60
 	maxLifetime     = 1 << 32
 
-	// projectedLifetime is the distinctive lifetime, in seconds, that ServiceAccount admission requests for pod tokens.
-	// Such tokens are issued with extendedLifetime instead, because old clients never reload their token.
+	// projectedLifetime is a sentinel value, in seconds, that identifies the tokens that ServiceAccount admission
+	// mounts into pods. These tokens actually get extendedLifetime, because old clients never reload their token.
 	projectedLifetime = 3600 + 7
 	extendedLifetime  = 365 * 24 * 3600
 )
@@ -126,7 +126,7 @@ func complete(req *authenticationv1.TokenRequest, account *corev1.ServiceAccount
 	return errs
 }
 
-// bind looks up the object that the token is to be bound to.
+// bind looks up the pod, Secret or node that o references and records it in b, which binds the token to that object.
 func (r TokenRequests) bind(ctx context.Context, b *boundObjects, o *authenticationv1.BoundObjectReference, account *corev1.ServiceAccount) error {
 	if o == nil {
 		return nil

@@ -100,7 +100,7 @@ func (m *Metrics) removeDeleted(there []*corev1.Node) {
 	}
 }
 
-// storage serves one kind; its objects are computed and not stored.
+// storage is the REST storage for NodeMetrics or PodMetrics. It computes the objects on request.
 type storage struct {
 	resource   string
 	namespaced bool

@@ -21,9 +21,9 @@ func CheckTemplate(path *field.Path, template, old *corev1.PodTemplateSpec) fiel
 	return podspec.ValidateTemplate(template, path, podspec.OptionsForTemplateUpdate(old))
 }
 
-// CheckLongRunning validates the pod template of a controller that replaces terminated pods, and checks that the
-// selector matches the template's labels. The owner argument is the kind to name in messages. A nil selector yields no
-// errors, because the caller has already reported it as invalid.
+// CheckLongRunning validates the pod template of a long-running workload, such as a Deployment, and checks that the
+// selector matches the template's labels. The owner argument is the workload's kind, for error messages. If the
+// selector is nil, all checks are skipped, because the caller has already reported an invalid selector.
 func CheckLongRunning(path *field.Path, template, old *corev1.PodTemplateSpec, selector labels.Selector, owner string) field.ErrorList {
 	if selector == nil {
 		return nil
@@ -48,13 +48,15 @@ func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind s
 	if selector == nil {
 		return labels.Nothing(), field.ErrorList{field.Required(path, "")}
 	}
-	errs := meta.SelectorUpdate(path, selector, old) // on create, old is nil and invalid label values are rejected
+	// This also covers creation: if old is nil, SelectorUpdate validates strictly.
+	errs := meta.SelectorUpdate(path, selector, old)
 	if meta.SelectorEmpty(selector) {
 		errs = append(errs, field.Invalid(path, selector, fmt.Sprintf("empty selector is invalid for %s", kind)))
 	}
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	if err != nil {
-		switch kind { // upstream reports a second error for these kinds, but not for DaemonSets
+		// To match upstream, report an extra error for an unparsable selector, except for DaemonSets.
+		switch kind {
 		case "deployment":
 			errs = append(errs, field.Invalid(path, selector, "invalid label selector"))
 		case "statefulset":

@@ -1,6 +1,6 @@
-// Package accounttoken deletes the token Secrets of deleted service accounts. It also issues a no-op update for Secrets
-// that have no token yet, because the API server fills in the token on that update once the service account exists. It
-// watches only Secrets of the token type.
+// Package accounttoken maintains service account token Secrets, and watches no other Secrets. It deletes a Secret when
+// its service account is deleted. If the account exists and the Secret has no token yet, it sends a no-op update, which
+// makes the API server fill in the token.
 package accounttoken
 
 import (

@@ -191,8 +191,8 @@ func (c *controller) overlapping(namespace string, pods []*v1.Pod) (keys []strin
 	return keys
 }
 
-// scaleOf returns the scale subresource of the autoscaler's target. If the kind maps to several resources, it uses the
-// first in which the target exists.
+// scaleOf returns the scale subresource of the autoscaler's target. If the target's kind has several REST mappings, it
+// tries each in turn.
 func (c *controller) scaleOf(ctx context.Context, a *v2.HorizontalPodAutoscaler) (*autoscalingv1.Scale, schema.GroupResource, error) {
 	ref := a.Spec.ScaleTargetRef
 	gv, err := schema.ParseGroupVersion(ref.APIVersion)

@@ -25,8 +25,8 @@ type Input struct {
 
 // Rejection is a configuration error that prevents scaling until the user fixes it.
 type Rejection struct {
-	Event, Reason             string // reasons of the event and of the ScalingActive condition
-	Message, ConditionMessage string // messages of the event and of the condition
+	Event, Reason             string // Reason fields for the Event and the ScalingActive condition, respectively
+	Message, ConditionMessage string // Message fields for the Event and the ScalingActive condition, respectively
 }
 
 func (r *Rejection) Error() string { return r.Message }
@@ -45,8 +45,8 @@ type Output struct {
 // Event is an event to record on the autoscaler.
 type Event struct{ Type, Reason, Message string }
 
-// Needs reports whether Decide needs metrics for a target with the given replica count. It does not if autoscaling is
-// disabled, or if the count must first be brought within minReplicas and maxReplicas.
+// Needs reports whether metrics must be fetched before calling Decide. It returns false if autoscaling is disabled, or
+// if the current replica count is outside [minReplicas, maxReplicas].
 func Needs(a *v2.HorizontalPodAutoscaler, current int32) bool {
 	switch {
 	case current == 0:

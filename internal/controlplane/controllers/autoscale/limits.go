@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// History has the recent recommendations and changes of one autoscaler. It is immutable: methods return a new
-// value.
+// History holds an autoscaler's recent replica recommendations and scaling events. It is immutable: methods return a
+// new value.
 type History struct {
 	recommended []event
 	up, down    []event
@@ -22,15 +22,15 @@ type event struct {
 	at       time.Time
 }
 
-// Limits for an autoscaler without spec.behavior: scaling up at most doubles the replicas, or sets them to 4. Scaling
-// down uses the highest recommendation of the last five minutes. These are the defaults of Kubernetes.
+// These are the Kubernetes defaults for an autoscaler without spec.behavior. A scale-up is limited to max(2*replicas,
+// 4). A scale-down uses the highest recommendation of the last five minutes.
 const (
 	stabilization = 5 * time.Minute
 	growthFactor  = 2.0
 	growthAtLeast = 4.0
 )
 
-// with returns a copy of list with e appended, dropping events that precede e by more than the keep duration.
+// with returns a copy of list with e appended and expired events removed. The last argument is the retention period.
 func with(list []event, e event, keep time.Duration) []event {
 	out := slices.DeleteFunc(slices.Clone(list), func(old event) bool { return old.at.Before(e.at.Add(-keep)) })
 	return append(out, e)
@@ -58,7 +58,7 @@ const (
 
 type bounds struct{ current, desired, least, most int32 }
 
-// limit applies the limits to the latest recommendation.
+// limit applies stabilization, scaling rate limits and the replica bounds to the recommended replica count.
 func limit(b *v2.HorizontalPodAutoscalerBehavior, n bounds, h History, now time.Time) limited {
 	if b == nil {
 		return limitByDefault(n, h, now)
@@ -164,8 +164,8 @@ func downLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time) i
 	})
 }
 
-// policyLimit returns the replica limit that the scaling policies impose. Callers pass (nearest, farthest) = (MinInt32,
-// MaxInt32) to scale up, and the reverse to scale down.
+// policyLimit returns the replica limit that the scaling policies impose. The nearest and farthest arguments are the
+// strictest and the loosest possible limit: MinInt32 and MaxInt32 when scaling up, and the reverse when scaling down.
 func policyLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time, nearest, farthest int32, of func(start int32, p v2.HPAScalingPolicy) int32) int32 {
 	choice := v2.MaxChangePolicySelect
 	if r != nil && r.SelectPolicy != nil {

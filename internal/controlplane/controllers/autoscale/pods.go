@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// These periods determine when a starting pod's CPU usage is ignored. They are the Kubernetes defaults
-// (horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay).
+// These periods determine how long a starting pod's CPU usage is ignored. They match the defaults of
+// --horizontal-pod-autoscaler-cpu-initialization-period and --horizontal-pod-autoscaler-initial-readiness-delay.
 const (
 	cpuInitialization     = 5 * time.Minute
 	initialReadinessDelay = 30 * time.Second

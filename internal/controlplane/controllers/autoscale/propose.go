@@ -49,8 +49,8 @@ type proposal struct {
 // failure describes why a metric could not be evaluated.
 type failure struct {
 	reason      string // reason of the condition and the event
-	err         error  // message of the event
-	eventPrefix string // prefix for err in the FailedComputeMetricsReplicas event
+	err         error  // the cause, used as the Event's message
+	eventPrefix string // text that precedes the error in the FailedComputeMetricsReplicas Event
 }
 
 // situation is the state of the scale target against which every metric is evaluated.
@@ -210,9 +210,8 @@ func (s situation) grouped(r Reading, name v1.ResourceName) (grouped, error) {
 	return g, nil
 }
 
-// weigh computes the replica count from the ratio of usage to target. To dampen the change, pods without a usable
-// sample are assumed to use nothing when scaling up, and the amount that busy() returns when scaling down. The last
-// argument recomputes the ratio with those assumed values.
+// weigh computes the replica count from the ratio of usage to target. To dampen the change, it assumes a usage for pods
+// without a usable sample: 0 when scaling up, and busy(pod) when scaling down. It then calls again() to recompute the ratio.
 func (s situation) weigh(g grouped, ratio float64, busy func(pod string) int64, again func() float64) int32 {
 	grows := ratio > 1
 	if (!grows || len(g.unready) == 0) && len(g.missing) == 0 {

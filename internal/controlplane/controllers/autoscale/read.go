@@ -46,7 +46,7 @@ type (
 			DescribedObject v1.ObjectReference `json:"describedObject"`
 			Timestamp       metav1.Time        `json:"timestamp"`
 			WindowSeconds   *int64             `json:"windowSeconds"`
-			Window          *int64             `json:"window"` // v1beta1 name of windowSeconds
+			Window          *int64             `json:"window"` // v1beta1 uses this field instead of windowSeconds
 			Value           resource.Quantity  `json:"value"`
 		} `json:"items"`
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Issuer serves OIDC discovery on loopback. It returns an entry for an AuthenticationConfiguration's jwt list, and a
-// function that signs tokens for the user "alice".
+// Issuer starts a fake OIDC issuer on loopback. It returns the issuer's entry for the "jwt" list of an
+// AuthenticationConfiguration, and a function that signs tokens for the user "alice".
 func Issuer(t *testing.T) (entry string, sign func(audience string, validity time.Duration) string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 
 // Default sets the defaults that apply to both pods and pod templates. DefaultPod adds the pod-only defaults.
 //
-// Do not add defaults here once the API is released. A new default would change stored templates, and therefore the
-// template hash that a Deployment uses to name its ReplicaSets.
+// Do not add new defaults for released API fields. A new default would change the hash of existing pod templates, which
+// Deployments use to name their ReplicaSets.
 func Default(spec *v1.PodSpec) {
 	defaultServiceAccount(spec)
 	if spec.DNSPolicy == "" {

@@ -9,8 +9,9 @@ import (
 // upstream does. It is called when an object with a pod spec is created or updated,
 // before validation.
 //
-// lifecycle.stopSignal is an exception: its feature gate is off upstream, but proa's node agent supports it. The field is
-// kept unless validation would reject it. In that case it is dropped, so that pods that upstream accepts remain valid.
+// lifecycle.stopSignal is kept, because proa's node agent supports it even though its feature gate is off upstream. It
+// is dropped only where the field is not allowed, such as in a pod without spec.os. Validation would otherwise reject
+// such a pod, which upstream accepts.
 func DropDisabledFields(spec *v1.PodSpec, annotations map[string]string) {
 	spec.SchedulingGroup = nil
 	spec.EvictionResponders = nil

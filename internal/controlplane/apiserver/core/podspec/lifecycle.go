@@ -29,7 +29,7 @@ func (s *scope) checkLifecycle(l *v1.Lifecycle, at *field.Path) field.ErrorList 
 // checkStopSignal validates a stop signal. The valid signals depend on spec.os.
 func (s *scope) checkStopSignal(signal v1.Signal, at *field.Path) field.ErrorList {
 	switch os := s.spec.OS; {
-	case os == nil: // nothing to validate: without spec.os, the stop signal is dropped before validation
+	case os == nil: // DropDisabledFields has already cleared the stop signal if spec.os is unset
 	case os.Name == v1.Windows:
 		return meta.Supported(at, signal, v1.SIGKILL, v1.SIGTERM)
 	case os.Name == v1.Linux:

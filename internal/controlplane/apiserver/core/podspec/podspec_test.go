@@ -56,8 +56,8 @@ func TestAllSeesEveryContainerInPlace(t *testing.T) {
 	}
 }
 
-// TestTolerating checks that only the rules that a stored object already violates are relaxed.
-func TestTolerating(t *testing.T) {
+// TestOptionsForUpdate checks that only the rules that a stored object already violates are relaxed.
+func TestOptionsForUpdate(t *testing.T) {
 	no := false
 	old := &v1.PodSpec{
 		HostNetwork:     true,

@@ -218,7 +218,7 @@ func (s *scope) checkUserNamespace() field.ErrorList {
 	const rejection = "when `hostUsers` is false"
 	var errs field.ErrorList
 	for _, f := range []struct {
-		name string // capitalized as in upstream's error paths
+		name string // field name for the error path, with upstream's capitalization
 		set  bool
 	}{{"hostNetwork", s.spec.HostNetwork}, {"HostPID", s.spec.HostPID}, {"HostIPC", s.spec.HostIPC}} {
 		if f.set {

@@ -109,9 +109,8 @@ func selectorKeys(selector *metav1.LabelSelector) sets.Set[string] {
 	return keys
 }
 
-// checkMatchLabelKeys validates matchLabelKeys and mismatchLabelKeys after they have been merged into the selector
-// (MergeLabelKeys). If a key occurs twice in the merged selector, the original selector already contained it, which is
-// an error.
+// checkMatchLabelKeys validates matchLabelKeys and mismatchLabelKeys. A key must not be in both matchLabelKeys and the
+// user's selector. MergeLabelKeys has already added the keys to the selector, so such a key now appears there twice.
 func checkMatchLabelKeys(match, mismatch []string, selector *metav1.LabelSelector, at *field.Path) field.ErrorList {
 	errs := meta.Join(
 		checkLabelKeys(match, selector, at.Child("matchLabelKeys")),

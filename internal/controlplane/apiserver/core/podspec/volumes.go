@@ -78,7 +78,7 @@ func (s *scope) checkVolume(v *v1.Volume, at *field.Path) field.ErrorList {
 	pick(&one, "rbd", v.RBD, checkRBD)
 	pick(&one, "cinder", v.Cinder, checkCinder)
 	pick(&one, "cephFS", v.CephFS, func(c *v1.CephFSVolumeSource, _ *field.Path) field.ErrorList {
-		// Upstream's error paths spell this field "cephfs", except in the "more than 1 volume type" error.
+		// Report errors within the volume under "cephfs" rather than "cephFS", to match upstream.
 		return checkCephFS(c, at.Child("cephfs"))
 	})
 	pick(&one, "quobyte", v.Quobyte, CheckQuobyte)

@@ -7,8 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// file is a file path in a ConfigMap, Secret, downward API or projected volume. If the volume has several sources, the
-// "of" field names the file's source.
+// file describes a file in a ConfigMap, Secret, downward API or projected volume: its path and, if the volume has
+// several sources, the source that provides it.
 type file struct{ path, of string }
 
 func (f file) String() string {

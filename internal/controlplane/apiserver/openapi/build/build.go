@@ -32,8 +32,8 @@ var (
 	v3Types = map[string]string{"json": "application/json", "pb": "application/com.github.proto-openapi.spec.v3@v1.0+protobuf"}
 )
 
-// Write writes the specifications of the routes in c to dir. scheme must hold the
-// external types only, because the names of all its types appear in the specifications.
+// Write writes the OpenAPI documents for the routes in c to dir. The scheme must not contain internal types, because
+// every type in it is named in the documents.
 func Write(dir, version string, scheme *runtime.Scheme, c *restful.Container) error {
 	namer := apiopenapi.NewDefinitionNamer(scheme)
 	v2 := genericserver.DefaultOpenAPIConfig(allDefinitions, namer)
