@@ -53,8 +53,8 @@ type Issued struct {
 	at     time.Time
 }
 
-// Issue loads the keys in dir and issues the control plane's certificates. For a new cluster (exists is false), it
-// creates the keys first.
+// Issue loads the keys in dir and issues the control plane's certificates. If the exists argument is false, the cluster
+// is new and Issue generates the keys first.
 func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	keyring, err := pki.OpenKeyring(dir, exists)
 	if errors.Is(err, pki.ErrLost) {
@@ -137,14 +137,15 @@ func (c *Set) ClusterCA() *pki.Authority { return c.Keyring().Signing.CA }
 // server's names and addresses.
 func (c *Set) NodeServingCA() *pki.Authority { return c.Current().nodeCA }
 
-// NodeRanges returns the cluster's pod CIDRs, which contain the nodes' addresses.
+// NodeRanges returns the CIDRs from which nodes get their addresses. These are the cluster's pod CIDRs, because each
+// node uses the first address of its own pod CIDR.
 func (c *Set) NodeRanges() []netip.Prefix { return c.nodeRanges }
 
 // Bundle returns the trusted cluster CAs in PEM.
 func (c *Set) Bundle() []byte { return c.Keyring().Trust().CAs }
 
-// Adopt implements rotation.Source for the node that runs in the server's process. It has nothing to renew, because the
-// Set already issues that node's certificates, so it only returns the public part of the keyring.
+// Adopt returns the cluster's trusted CAs and key rotation state. It implements rotation.Source for the server's own
+// node. It does not renew that node's certificates, because the Set reissues them whenever the keys change.
 func (c *Set) Adopt(context.Context) (pki.Trust, error) { return c.Keyring().Trust(), nil }
 
 // ServeHTTP responds with the cluster's trusted CAs and key rotation state as JSON. It serves pki.TrustPath.

@@ -10,7 +10,7 @@ import (
 )
 
 // The namespace that a user has chosen with "proa kubectl config set-context" holds over restarts.
-func TestTheChosenNamespaceStays(t *testing.T) {
+func TestKubeconfigNamespaceIsPreserved(t *testing.T) {
 	keyring, err := pki.OpenKeyring(t.TempDir(), false)
 	if err != nil {
 		t.Fatal(err)

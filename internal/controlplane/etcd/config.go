@@ -23,7 +23,7 @@ type Config struct {
 
 	// Name of the embedded member, unique in its cluster; "" means "proa".
 	Name string
-	// Peers lets the embedded member and those of other servers connect.
+	// Peers configures the connections between the embedded etcd member and the members on other servers.
 	Peers *Peers
 	// Witnesses lists the peer URLs of running members. Start queries these and all previously known members to detect
 	// whether the state in Dir was rolled back.
@@ -52,9 +52,9 @@ func (c Config) contactTimeout() time.Duration { return cmp.Or(c.contact, defaul
 func (c Config) Validate() error {
 	switch {
 	case c.Dir == "" && len(c.Endpoints) == 0:
-		return errors.New("etcd: neither a data directory nor endpoints")
+		return errors.New("etcd: either a data directory or endpoints must be set")
 	case c.Dir != "" && len(c.Endpoints) != 0:
-		return errors.New("etcd: both a data directory and endpoints")
+		return errors.New("etcd: a data directory and endpoints are mutually exclusive")
 	case c.TLS != nil && c.Dir != "":
 		return errors.New("etcd: TLS is for external endpoints only")
 	}

@@ -113,8 +113,8 @@ func (s *Store) PeerPort() uint16 { return uint16(s.peerPort.Load()) }
 // HasInboundPeers reports whether another member has a raft stream open to this member's peer URL.
 func (s *Store) HasInboundPeers() bool { return s.streams.open.Load() > 0 }
 
-// MoveIfUnreachable changes this member's peer URL to url if no peer connects within moveTimeout. A URL that works is
-// kept, because it may be a NAT address.
+// MoveIfUnreachable changes this member's peer URL to url if no peer connects within moveTimeout. If a peer does
+// connect, the current URL is kept even if it differs from url, because the host may be behind NAT.
 func (s *Store) MoveIfUnreachable(ctx context.Context, url string) (moved bool, err error) {
 	if s.isLearner() || !errors.Is(s.streams.await(ctx, moveTimeout), errUnreachable) || s.member.Leader() == 0 {
 		return false, nil

@@ -37,13 +37,13 @@ func checkFiles(dir string) error {
 		return err
 	}
 	if info, err := os.Stat(db); err != nil || info.Size() < need {
-		return fmt.Errorf("%w: %s is shorter than the %d bytes that it refers to", ErrCorrupt, db, need)
+		return fmt.Errorf("%w: %s is truncated: expected at least %d bytes", ErrCorrupt, db, need)
 	}
 	return nil
 }
 
-// Offsets in the two meta pages of a bbolt file, after the page header of 16 bytes: magic,
-// version, page size, flags, root bucket, free list, number of pages, transaction.
+// These constants describe the layout of a bbolt meta page; each file has two. A 16-byte page header is followed by the
+// magic number, version, page size, flags, root bucket, freelist, page count and transaction ID.
 const (
 	metaMagic      = 0xED0CDAED
 	metaOffset     = 16

@@ -19,11 +19,11 @@ const (
 	// minFree is the free disk space below which writes are rejected. etcd exits the process when a write fails, so
 	// this space is reserved for its internal writes and for deletions.
 	minFree = 32 << 20
-	// plenty is the free space above which the disk is checked at most once per freeInterval. No disk can lose that
-	// much space within one interval.
+	// plenty is a free-space threshold in bytes. Above it, the disk is checked only once per freeInterval rather than
+	// on every write, because it cannot fill up that quickly.
 	plenty       = 2 << 30
 	freeInterval = 100 * time.Millisecond
-	// reserveInterval is how often the database file is checked for sparse growth that needs disk blocks allocated.
+	// reserveInterval is how often to check whether the database file has grown and needs another fallocate call.
 	reserveInterval = 10 * time.Second
 )
 
@@ -31,7 +31,7 @@ const (
 type diskGuard struct {
 	dir string
 
-	plentyAt atomic.Pointer[time.Time] // when the free space last exceeded the plenty threshold
+	plentyAt atomic.Pointer[time.Time] // when a check last found ample free disk space
 
 	mu       sync.Mutex
 	checked  time.Time // when the database file was last checked
@@ -47,7 +47,7 @@ func (g *diskGuard) check() error {
 	g.reserve(now)
 	var disk unix.Statfs_t
 	if err := unix.Statfs(g.dir, &disk); err != nil {
-		return nil // if the disk is broken, the write itself fails
+		return nil // allow the write; if the disk is broken, it will fail with its own error
 	}
 	free := disk.Bfree * uint64(disk.Bsize)
 	if free >= plenty {
@@ -60,8 +60,8 @@ func (g *diskGuard) check() error {
 		fmt.Sprintf("the disk of %s is full (%d MiB free, %d needed): nothing can be written until there is space again", g.dir, free>>20, minFree>>20)}
 }
 
-// reserve allocates disk blocks for the whole database file. bbolt grows the file sparsely, and could run out of space
-// when it fills the hole.
+// reserve allocates disk blocks for the whole database file with fallocate. bbolt grows the database as a sparse file,
+// so a later write inside the file could otherwise fail with ENOSPC.
 func (g *diskGuard) reserve(now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -93,13 +93,13 @@ type rejection struct {
 
 func (e *rejection) Error() string { return e.message }
 
-// Status returns the response of the API server.
+// Status returns the metav1.Status that the API server sends to the client for this error.
 func (e *rejection) Status() metav1.Status {
 	return metav1.Status{Status: metav1.StatusFailure, Code: e.code, Reason: e.reason, Message: e.message}
 }
 
-// spareSegment returns the path of the preallocated WAL segment, which etcd reuses if it exists. Otherwise etcd allocates
-// a segment at startup, and later exits the process if the disk was too full for it.
+// spareSegment returns the path of etcd's preallocated WAL segment. If the file is missing at startup, etcd has to
+// allocate it. On a full disk that allocation fails, and etcd later exits the process.
 func spareSegment(dir string) string { return filepath.Join(dir, "member", "wal", "0.tmp") }
 
 // keepSpareSegment preallocates a WAL segment, so that etcd has one at its next start even if the disk is full. Call it

@@ -1,8 +1,8 @@
 // Package etcd runs the state store: one etcd member inside this process, or a client of an external cluster.
 //
-// Its input is a data directory, or the endpoints of an external cluster with their TLS settings. Its output is a
-// *clientv3.Client; every write that the client acknowledges is on disk. One process at a time owns the data directory:
-// a second one gets an error immediately, where etcd itself would wait forever.
+// Given a data directory, or the endpoints and TLS settings of an external cluster, the package provides a
+// *clientv3.Client. Every acknowledged write is on disk. The data directory is locked, so a second process that opens
+// it fails immediately instead of blocking forever as upstream etcd does.
 //
 // The client calls the embedded member directly (v3client), so it needs no certificates, and a cluster's only member
 // opens no port. Several members, one per server, connect over TLS with certificates from a dedicated CA.

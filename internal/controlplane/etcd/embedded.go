@@ -43,9 +43,10 @@ const (
 	// disk space.
 	walSegmentBytes = 4 << 20
 
-	// catchUpEntries is how many applied entries raft keeps in memory. Even a single member needs them: at startup it
-	// replays all entries since its last snapshot, and raft panics if one was already dropped. The value is snapshotCount
-	// plus a margin for entries that are being applied.
+	// snapshotCount is the number of raft entries between snapshots, and catchUpEntries is the number of applied
+	// entries kept in memory. At startup, even a single member replays all entries since its last snapshot, and raft
+	// panics if any has been dropped. catchUpEntries therefore exceeds snapshotCount, with a margin for in-flight
+	// entries.
 	snapshotCount  = 1000
 	catchUpEntries = 1500
 
@@ -56,8 +57,10 @@ const (
 	// recent: revisions are compacted after 5 minutes, and a watch cannot resume from a compacted one.
 	progressInterval = time.Minute
 
-	defaultLimit    = 8 << 30 // database size limit; the maximum that etcd recommends
-	maxRequestBytes = 3 << 20 // twice the API server's largest object, as protobuf and JSON differ in size
+	defaultLimit = 8 << 30 // database size limit; the maximum that etcd recommends
+	// maxRequestBytes is twice the size of the API server's largest object. The margin allows for the size difference
+	// between the protobuf and JSON encodings.
+	maxRequestBytes = 3 << 20
 	maxTxnOps       = 128
 )
 
@@ -99,7 +102,7 @@ func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	s.client, s.space = client, guard.check
 	s.close = func() error {
 		err := client.Close()
-		if errors.Is(err, context.Canceled) { // a client without a connection returns this when it closes
+		if errors.Is(err, context.Canceled) { // not a failure: the in-process etcd client returns this from Close
 			err = nil
 		}
 		if !s.stuck.Load() {
@@ -147,7 +150,8 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
-// launch starts the member unless its peers reject it, and returns when it can serve requests.
+// launch starts the etcd member and returns when it can serve requests. It first checks with the peers, and fails if
+// the member's data is outdated or the member is already running elsewhere.
 func (s *Store) launch(ctx context.Context, c Config, log *zap.Logger) (err error) {
 	attach := func() {}
 	if c.Peers != nil && c.Peers.Listener != nil {
@@ -287,9 +291,9 @@ func electSelf(ctx context.Context, server *etcdserver.EtcdServer) {
 	}
 }
 
-// hasReplayed reports whether raft has applied all entries that were committed before startup. An election before that
-// point would scan entries that may have been dropped (see catchUpEntries). etcd exposes raft's status only through
-// expvar.
+// hasReplayed reports whether raft has applied all entries that were committed before startup. It is unsafe to force an
+// election earlier, because raft could read entries that are no longer in memory (see catchUpEntries). The raft status
+// is read from expvar, the only place where etcd exposes it.
 func hasReplayed(member uint64) bool {
 	published, ok := expvar.Get("raft.status").(expvar.Func)
 	if !ok {

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestKeepsWhatItAcknowledged(t *testing.T) {
+func TestAcknowledgedWritesAreDurable(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	s := start(t, dir)
 	if _, err := s.Client().Put(ctx, "/a", "1"); err != nil {
@@ -38,7 +38,7 @@ func TestKeepsWhatItAcknowledged(t *testing.T) {
 	}
 }
 
-func TestSecondOwnerIsRefused(t *testing.T) {
+func TestSecondOwnerIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	start(t, dir)
 	_, err := Start(t.Context(), Config{Dir: dir})
@@ -104,7 +104,7 @@ func writeSnapshot(t *testing.T, s *Store, path string) {
 }
 
 // Each damaged file is an error that names it, and no crash.
-func TestDamagedFilesAreNamed(t *testing.T) {
+func TestCorruptFilesAreReported(t *testing.T) {
 	for name, corruption := range map[string]struct {
 		file string
 		do   func(path string) error

@@ -14,7 +14,7 @@ const fenceKey = "proa.dev/leader-fence"
 // such a transaction to the new leader long after its client has timed out, which could re-create a deleted object.
 type fencedKV struct {
 	clientv3.KV
-	// revision returns the member's current revision, or 0 to skip the check for leader changes.
+	// revision returns the current etcd revision. A result of 0 disables fencing, so the transaction is sent unchanged.
 	revision func() int64
 }
 
@@ -42,8 +42,8 @@ func (t *fencedTxn) Else(ops ...clientv3.Op) clientv3.Txn {
 	return t
 }
 
-// Commit commits the transaction, and retries if a leader change aborted it. The retry is safe because the caller is
-// still waiting for the result.
+// Commit commits the transaction, and retries if a leader change aborted it. Retrying is safe: the abort exists only to
+// stop writes whose caller has given up, and this caller is still waiting.
 func (t *fencedTxn) Commit() (*clientv3.TxnResponse, error) {
 	for {
 		submitted := t.kv.revision()

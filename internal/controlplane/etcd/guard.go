@@ -6,8 +6,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// guardedKV is a KV that calls check before each Put or transaction, and rejects the request on error. The puts argument
-// is false if the request stores no value, as in a delete. limit is the database size quota.
+// guardedKV is a KV that runs the check function before each Put or transaction, and rejects the request if the check
+// fails. The function's boolean argument is true if the request contains a put. The limit field is etcd's size quota.
 type guardedKV struct {
 	clientv3.KV
 	check func(ctx context.Context, puts bool) error
@@ -32,7 +32,7 @@ func (g guardedKV) Txn(ctx context.Context) clientv3.Txn {
 	}}
 }
 
-// hookedTxn is a transaction that delegates Commit to a function, passing whether it contains a put.
+// hookedTxn is a Txn whose Commit calls a hook. The hook receives the transaction and whether it contains a put.
 type hookedTxn struct {
 	clientv3.Txn
 	commit func(txn clientv3.Txn, puts bool) (*clientv3.TxnResponse, error)

@@ -12,8 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// identityKey holds the ID of the cluster whose state this is. It lies outside of the
-// API server's /registry.
+// identityKey is the etcd key that stores the cluster ID. It is outside the API server's /registry prefix.
 const identityKey = "proa.dev/cluster-id"
 
 // identifyAttempts limits the retries of Identify. An attempt lasts up to etcd's request timeout of about 7 s.
@@ -26,8 +25,8 @@ var ErrNoState = errors.New("the cluster has run before, and its state is missin
 // ErrOtherCluster means that the state belongs to another cluster.
 var ErrOtherCluster = errors.New("the state belongs to another cluster")
 
-// Identify returns the cluster ID in the store, and assigns one if there is none. known is the ID that the caller has
-// recorded, or empty. If existing is true, the cluster has run before and an empty store yields ErrNoState.
+// Identify returns the cluster ID stored in etcd, and assigns one if there is none. If the caller passes a known ID and
+// the stored ID differs, it returns ErrOtherCluster. For an existing cluster, it returns ErrNoState if etcd is empty.
 //
 // Identify retries during an election or while the leader is overloaded, so that these do not fail the server's start.
 func (s *Store) Identify(ctx context.Context, known string, existing bool) (id string, err error) {
@@ -59,7 +58,7 @@ func (s *Store) identify(ctx context.Context, known string, existing bool) (id s
 		return id, nil
 	}
 	if existing {
-		// State from an older release has no ID, so look for objects before treating the store as empty.
+		// Older releases stored no cluster ID, so a missing ID does not prove that etcd is empty. Check for objects.
 		objects, err := s.client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
 		if err != nil {
 			return "", fmt.Errorf("etcd: look for objects: %w", err)

@@ -28,8 +28,8 @@ const (
 	joiningFile     = "joining" // exists until a new member has received the state
 )
 
-// ForcedRecovery is the content of the recovery marker file after `proa recover --force`. Without --force, the file
-// holds the number that Incarnation returned before the recovery.
+// ForcedRecovery is the text that `proa recover --force` writes to the recovery marker file. Without --force, the
+// command writes the current incarnation (etcd restore generation) instead.
 const ForcedRecovery = "forced"
 
 // ErrSuperseded means that the cluster was restored or recovered without this member, whose data is therefore obsolete.
@@ -66,8 +66,8 @@ func writeIncarnation(dir string, n int64) error {
 	return atomicfile.Write(filepath.Join(memberDir(dir), incarnationFile), fmt.Appendln(nil, n), 0o600)
 }
 
-// Supersede marks the data in dir as obsolete because the given server has a later restore or recovery of the cluster,
-// and returns ErrSuperseded. etcd then starts from dir only with ForceNewCluster.
+// Supersede marks the etcd data in dir as obsolete and returns ErrSuperseded. Call it when the given server reports
+// that the cluster was restored or recovered without this member. Later starts fail unless ForceNewCluster is set.
 func Supersede(dir, server string) error {
 	if err := atomicfile.Write(filepath.Join(memberDir(dir), supersededFile), []byte(server), 0o600); err != nil {
 		return errors.Join(supersededBy(server), err)
@@ -102,10 +102,10 @@ func isJoining(dir string) bool { return fspath.Exists(filepath.Join(memberDir(d
 // cluster.
 const minRevisionBump = 1_000_000_000
 
-// firstRevision returns the revision at which etcd resumes after a restore or recovery, given the last revision of the
-// restored data. Clients must never see a revision reused, but the highest revision that the cluster ever reached is
-// unknown. The result is therefore the current time in microseconds, which works even if a backup is restored twice. If
-// the clock is behind, the result is last+minRevisionBump.
+// firstRevision returns the revision at which etcd resumes after a restore or recovery. It must exceed every revision
+// that clients have seen, including unknown ones from after the backup. The Unix time in microseconds does, even if the
+// same backup is restored twice. If the clock is too far behind to exceed the last restored revision, firstRevision
+// returns last+minRevisionBump.
 func firstRevision(last int64, now time.Time) int64 {
 	if first := now.UnixMicro(); first > last {
 		return first

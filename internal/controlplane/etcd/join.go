@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// joinTimeout bounds the wait for another server's join, and for the promotion of a learner.
+	// joinTimeout limits how long to wait for another server to finish joining, or for a learner to be promoted.
 	joinTimeout = 2 * time.Minute
 	// copyTimeout bounds the transfer of the state to a new member.
 	copyTimeout = 15 * time.Minute
@@ -34,8 +34,8 @@ var ErrRemoved = errors.New("this server was removed from the cluster")
 // arguments are the peer URLs of an existing member and of the new one. The new member is a learner: it serves requests,
 // but does not count toward the quorum until Promote.
 //
-// Join replaces a member of the same name that is down. Existing state in c.Dir moves to the subdirectory
-// member.replaced. On error, that state is restored and the new member is removed.
+// If a member with the same name exists but is down, Join replaces it. Any existing data in c.Dir is first moved to the
+// subdirectory "member.replaced". On error, Join moves that data back and removes the new member.
 func Join(ctx context.Context, c Config, cluster, own string) (s *Store, err error) {
 	defer func() {
 		if err != nil {
@@ -61,8 +61,8 @@ func Join(ctx context.Context, c Config, cluster, own string) (s *Store, err err
 // setAside moves the member directory out of the way, and returns a function that puts it back.
 func setAside(dir string) (undo func() error, err error) {
 	member, aside := memberDir(dir), memberDir(dir)+".replaced"
-	// Delete the partial data of an interrupted join. Moving it aside would overwrite the original data that is saved
-	// there.
+	// If an earlier join was interrupted, delete its partial data. Renaming it would overwrite member.replaced, which
+	// holds the original data.
 	if !fspath.Exists(member) || isJoining(dir) {
 		return func() error { return os.RemoveAll(member) }, os.RemoveAll(member)
 	}
@@ -147,8 +147,8 @@ func (j *joiner) addLearner(ctx context.Context) ([]*etcdserverpb.Member, error)
 			}
 			unhealthyUntil = time.Now().Add(memberTimeout)
 		case errors.Is(err, rpctypes.ErrMemberNotFound):
-			// etcd derives the ID from the peer URL and the current second, and rejects the ID of a removed member. That
-			// happens when an interrupted join is repeated within the same second.
+			// Wait and retry: the new member got the ID of a member that was just removed. etcd derives IDs from the
+			// peer URL and the time in seconds, so this happens when a join is repeated within one second.
 			time.Sleep(changeInterval)
 		case !errors.Is(err, rpctypes.ErrUnhealthy):
 			return nil, err
@@ -158,8 +158,9 @@ func (j *joiner) addLearner(ctx context.Context) ([]*etcdserverpb.Member, error)
 	}
 }
 
-// makeRoom removes the members that the new member replaces. It also corrects the peer URL of a cluster's only member,
-// which may still be the placeholder memberURL or a previous address.
+// makeRoom prepares the cluster for the joining member by removing stale members with the same name, and learners with
+// the same peer URL. In a single-member cluster, it also updates the existing member's peer URL, which may still be a
+// placeholder or an old address.
 func (j *joiner) makeRoom(ctx context.Context, client *clientv3.Client) error {
 	have, err := client.MemberList(ctx)
 	if err != nil {

@@ -17,7 +17,7 @@ func eventually(t *testing.T, what string, is func() bool) {
 	}
 }
 
-func TestAWriteFromBeforeAChangeOfTheLeaderIsVoid(t *testing.T) {
+func TestWriteFromBeforeLeaderChangeIsAborted(t *testing.T) {
 	stores, _ := startCluster(t, 2)
 	leader := slices.IndexFunc(stores, func(s *Store) bool { return s.member.Leader() == s.member.MemberID() })
 	s := stores[1-leader]

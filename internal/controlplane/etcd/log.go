@@ -27,8 +27,8 @@ var _ zapcore.Core = (*slogCore)(nil)
 
 func (c *slogCore) Enabled(l zapcore.Level) bool { return l >= zapcore.WarnLevel }
 
-// expectedWarnings lists the etcd warnings that are dropped. etcd logs the first three at every first start of a single
-// member, and they need no action.
+// expectedWarnings lists harmless etcd warnings that are omitted from the log. The first three appear whenever a new
+// single-member cluster starts.
 var expectedWarnings = map[string]bool{
 	"simple token is not cryptographically signed": true,
 	"Failed to detect schema version":              true,

@@ -15,13 +15,14 @@ const (
 	// slowWrite is how long a write runs before it starts watching for a leader change. Watching earlier is pointless,
 	// because an election takes at least this long.
 	slowWrite = 500 * time.Millisecond
-	// resultDelay is the grace period for an applied write to return before it is considered lost.
+	// resultDelay is how long to wait for a pending write's result once this member has caught up with a new leader.
+	// After that, the write is considered lost.
 	resultDelay = 100 * time.Millisecond
 )
 
-// errLeaderLost is the error for a write that a leader change has interrupted. It carries a Retry-After delay, so
-// kubectl and client-go retry automatically. Like any timeout, it does not guarantee that the write had no effect;
-// fencedKV prevents it from taking effect later.
+// errLeaderLost is returned for a write that was interrupted by an etcd leader change. It sets Retry-After, so kubectl
+// and client-go retry automatically. The write may already have been applied. If it was not, fencedKV ensures that it
+// is not applied later.
 var errLeaderLost = &apierrors.StatusError{ErrStatus: metav1.Status{
 	Status: metav1.StatusFailure, Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
 	Message: "the etcd leader was lost during this write: try again",

@@ -21,12 +21,13 @@ import (
 const (
 	maintenanceInterval = time.Minute
 	commitsUntilFree    = 3
-	// A file with more free than used pages is defragmented once it reaches a fraction of the quota: 1/32 (256 MiB) at
-	// startup, and 1/2 at run time, since defragmentation blocks requests for about a second per 200 MB of data.
+	// These divisors of the quota set the file size at which a mostly empty database is defragmented: quota/32 (256
+	// MiB) at startup, and quota/2 while running. The second threshold is higher because defragmentation blocks
+	// requests for about one second per 200 MB of data.
 	shrunkAtStart, shrunkLater = 32, 2
-	// A file of at least smallData is also defragmented if its live data is at most smallData and at most a quarter of
-	// the file. This is fast and, since the file is memory-mapped, frees the memory used by the history of a write
-	// burst.
+	// smallData is the amount of live data up to which defragmentation is fast. Such a database is defragmented early,
+	// once its file reaches this size and is at least 75% free. The file is memory-mapped, so this releases memory
+	// after a burst of writes.
 	smallData = 32 << 20
 )
 
@@ -78,8 +79,8 @@ func (s *Store) maintain(ctx context.Context) error {
 	if _, err := s.client.Compact(ctx, now.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	// Force a few commits, because bbolt frees deleted pages only that much later. A commit needs something to write,
-	// so call AlarmList first, which advances the raft log.
+	// Force several commits, because bbolt frees deleted pages only a few commits after the deletion. The AlarmList
+	// call advances the raft log, so that each commit has something to write.
 	for range commitsUntilFree {
 		if _, err := s.client.AlarmList(ctx); err != nil {
 			return err
@@ -94,7 +95,8 @@ func (s *Store) maintain(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, member := range alarms { // a member that is still full raises the alarm again
+	// Disarm the NOSPACE alarms of all members. A member that is still full will raise its alarm again.
+	for _, member := range alarms {
 		if _, err := s.client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: pb.AlarmType_NOSPACE}); err != nil {
 			return err
 		}
@@ -124,8 +126,8 @@ func (s *Store) shrink(from int64) error {
 	return defragment(db, s.dir)
 }
 
-// worthShrinking reports whether a database file has enough free pages to defragment. The last argument is the minimum
-// file size, which does not apply to files with little live data (see smallData).
+// worthShrinking reports whether a database file has enough free pages to be worth defragmenting. Files smaller than
+// the last argument qualify only if they hold so little live data that defragmentation is fast.
 func worthShrinking(size, used, from int64) bool {
 	return size >= from && used <= size/2 || size >= smallData && used <= min(smallData, size/4)
 }

@@ -67,7 +67,7 @@ func TestAStartMakesTheDatabaseSmaller(t *testing.T) {
 	databaseIsSmall(t, startSmall(t, dir))
 }
 
-func TestWritesGoOnAfterTheLimit(t *testing.T) {
+func TestWritesResumeAfterQuotaIsReached(t *testing.T) {
 	ctx := t.Context()
 	s := startSmall(t, t.TempDir())
 	goesOn := func() {
@@ -97,7 +97,7 @@ func TestWritesGoOnAfterTheLimit(t *testing.T) {
 	}
 }
 
-func TestTheHistoryOfABurstLeavesTheFile(t *testing.T) {
+func TestDatabaseShrinksAfterWriteBurst(t *testing.T) {
 	ctx := t.Context()
 	s, err := Start(ctx, Config{Dir: t.TempDir(), NoFsync: true})
 	if err != nil {

@@ -41,7 +41,7 @@ func awaitVersion(ctx context.Context, peers *Peers, cluster string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return errors.New("its members have not agreed on a version")
+			return errors.New("the etcd members have not agreed on a cluster version")
 		case <-time.After(changeInterval):
 		}
 	}
@@ -149,7 +149,8 @@ func (s *Store) RemoveMember(ctx context.Context, name string) error {
 	}
 	err = removeMember(ctx, s.client, have.Members[i].ID)
 	if self && errors.Is(err, rpctypes.ErrStopped) {
-		return nil // the peers applied the removal first and rejected this member, which then stopped before it could respond
+		// The removal succeeded. The peers applied it first, which stopped this member before it could respond.
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("etcd: remove member %s: %w", name, err)

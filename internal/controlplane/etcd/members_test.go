@@ -116,7 +116,7 @@ func TestThreeMembersSurviveTheLossOfOne(t *testing.T) {
 	}
 }
 
-func TestOneOfTwoGoesOnAlone(t *testing.T) {
+func TestOneOfTwoMembersContinuesAlone(t *testing.T) {
 	stores, configs := startCluster(t, 2)
 	put(t, stores[0], "/a")
 	if !has(t, stores[1], "/a") {
@@ -150,7 +150,7 @@ func TestOneOfTwoGoesOnAlone(t *testing.T) {
 	}
 }
 
-func TestAStrangerIsNoMember(t *testing.T) {
+func TestUntrustedPeerCannotJoin(t *testing.T) {
 	keys := t.TempDir()
 	peers, url := peersFor(t, keys)
 	s, err := Start(t.Context(), Config{Dir: t.TempDir(), Peers: peers, NoFsync: true})

@@ -13,10 +13,10 @@ func Metrics() prometheus.Collector { return libraryMetrics{} }
 
 type libraryMetrics struct{}
 
-// Describe sends nothing, because the library determines the set of metrics.
+// Describe sends no descriptors, which makes this an unchecked collector: etcd decides which metrics exist.
 func (libraryMetrics) Describe(chan<- *prometheus.Desc) {}
 
-// Collect relays the library's etcd metrics.
+// Collect forwards the etcd_* metrics, except etcd_debugging_*, from Prometheus's default registry.
 func (libraryMetrics) Collect(out chan<- prometheus.Metric) {
 	families, _ := prometheus.DefaultGatherer.Gather() // on error, Gather still returns the valid metrics
 	for _, f := range families {
@@ -30,7 +30,7 @@ func (libraryMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// relayedMetric is a sample of another registry.
+// relayedMetric is a prometheus.Metric that wraps a sample gathered from another Prometheus registry.
 type relayedMetric struct {
 	desc   *prometheus.Desc
 	sample *dto.Metric

@@ -28,8 +28,8 @@ var (
 	ErrStuck = errors.New("etcd has halted")
 )
 
-// Outdate marks the state in dir as outdated, and returns ErrOutdated with the reason. etcd then starts from dir only
-// with ForceNewCluster.
+// Outdate marks the etcd data in dir as outdated, and returns ErrOutdated with the reason. Later starts fail unless
+// ForceNewCluster is set.
 func Outdate(dir, reason string) error {
 	_ = markOutdated(dir, reason) // best effort: if the write fails, the condition is detected again
 	return outdatedBy(reason)
@@ -75,9 +75,9 @@ func readLogPosition(dir string) (logPosition, error) {
 	return position, nil
 }
 
-// lostLogHook intercepts raft's panic about a missing log entry that this member had acknowledged. That happens if the
-// data directory was rolled back to a copy too recent for the peers to notice (see witness). Raft cannot continue, so
-// the hook calls the function and then blocks raft's goroutine forever.
+// lostLogHook is a zap hook that intercepts raft's panic about missing log entries. Raft panics that way if the data
+// directory was rolled back and the peers' rollback check missed it because the copy was very recent. Raft cannot
+// continue, so the hook runs its callback and then blocks raft's goroutine forever.
 type lostLogHook func()
 
 var _ zapcore.CheckWriteHook = lostLogHook(nil)

@@ -9,10 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These limits make peer connections fail quickly during a partition. Otherwise TCP's exponential backoff could keep them
-// silent long after the partition heals. They apply to accepted connections, on which a member writes raft messages;
-// after a failed write it uses a new connection. The reader cannot detect the stall, because etcd does not apply its read
-// timeout.
+// These limits make etcd peer connections fail quickly during a network partition, so that they are reopened. Otherwise
+// TCP's exponential backoff could stall them long after the partition heals. The limits are enforced on the side that
+// accepts the connection and writes raft messages, because etcd applies no timeout on the reading side.
 const (
 	// peerTimeout is the write deadline. etcd sends three heartbeats per peerTimeout on an idle stream.
 	peerTimeout = 2 * time.Second

@@ -33,7 +33,7 @@ func connectPeer(t *testing.T) (stream net.Conn, peer *net.TCPConn) {
 	return stream, peer
 }
 
-func TestWritesToAPeerThatDoesNotReadEnd(t *testing.T) {
+func TestWritesToStalledPeerFail(t *testing.T) {
 	stream, _ := connectPeer(t)
 	var err error
 	for message := make([]byte, 1<<20); err == nil; {

@@ -22,14 +22,15 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// Peers configures the connections between the embedded member and its peers. All have certificates from one CA, for
-// the same ServerName.
+// Peers configures the connections between the embedded etcd member and its peers. Every member's certificate is issued
+// by the same CA and for the same ServerName.
 type Peers struct {
 	CAFile, CertFile, KeyFile string
 	ServerName                string
-	TLS                       func() *tls.Config // returns a new configuration from the same files, which a key rotation rewrites
-	// Listener accepts peer connections. It is nil for a member that has never had peers. Any other member needs it at
-	// startup to reach a quorum.
+	// TLS returns a TLS configuration. It rereads the files on each call, because a key rotation rewrites them.
+	TLS func() *tls.Config
+	// Listener accepts connections from other etcd members. It is nil if the member has never had peers. Otherwise it
+	// is required at startup, because the member cannot reach a quorum without it.
 	Listener net.Listener
 }
 
@@ -58,7 +59,8 @@ func (p *Peers) clientTLS() *tls.Config {
 	return c
 }
 
-// ServePeers serves peers, and etcd clients with a certificate from the peer CA, on l until the store is closed.
+// ServePeers serves etcd's peer and client APIs on l until the store is closed. Clients need a certificate signed by
+// the peer CA.
 func (s *Store) ServePeers(l net.Listener) error {
 	if s.peers == nil {
 		l.Close()

@@ -10,10 +10,10 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// etcd marks a peer as inactive when a single message to it fails, and as active when a stream connects. After a
-// partition or an address change, an old message may time out after the streams have reconnected. The healthy peer then
-// stays inactive, and etcd rejects every membership change. Reconnecting a stream corrects that. etcd reports an
-// inactive peer only in its log, so this file hooks into the logger.
+// This file works around an etcd race that leaves a healthy peer marked as inactive, which blocks all membership
+// changes. etcd marks a peer as active when a raft stream connects, and as inactive when a message fails. After a
+// partition or an address change, an old message can fail after the streams have reconnected. The workaround watches
+// etcd's log, the only place where this is reported, and forces a stream to reconnect.
 
 // connKey is the context key of a request's connection.
 type connKey struct{}

@@ -15,7 +15,7 @@ import (
 // Serve serves the etcd client API and GET /health on l until ctx is cancelled. It only works for the embedded member.
 func (s *Store) Serve(ctx context.Context, l net.Listener) error {
 	if s.member == nil {
-		return errors.New("etcd: an external cluster can't be served")
+		return errors.New("etcd: serving the client API requires embedded etcd")
 	}
 	rpc := v3rpc.Server(s.member, nil, nil)
 	defer rpc.Stop()

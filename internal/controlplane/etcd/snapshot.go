@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// ErrExternal means that an operation needs the embedded member.
+// ErrExternal is returned by operations that require embedded etcd when the cluster uses external etcd.
 var ErrExternal = errors.New("the state is in an external etcd cluster")
 
 // Snapshot is a consistent copy of the database: a bbolt file followed by its SHA-256, the
@@ -56,7 +56,7 @@ func (s *Snapshot) Close() error {
 	return s.db.Close()
 }
 
-// State describes a database.
+// State holds the key count and revision of an etcd database.
 type State struct {
 	Keys     int
 	Revision int64

@@ -7,13 +7,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// solitaryFile marks a member that has a peer port, but that no other member has asked to join.
+// solitaryFile is a marker file. It exists from when a single etcd member starts listening for peers until the first
+// peer asks to join.
 const solitaryFile = "solitary"
 
 func solitaryPath(dir string) string { return filepath.Join(memberDir(dir), solitaryFile) }
 
-// MarkSolitary records that the embedded member has never had peers, so that Solitary returns true until one joins. Call
-// it before saving the first peer port. It does nothing if the member already has a peer port.
+// MarkSolitary records on disk that the etcd member has never had peers. The first join clears that record. Call
+// MarkSolitary before saving the member's first peer port; it does nothing once the member has a port.
 func (s *Store) MarkSolitary() error {
 	if s.member == nil || s.PeerPort() != 0 {
 		return nil
@@ -22,7 +23,7 @@ func (s *Store) MarkSolitary() error {
 	return atomicfile.Write(solitaryPath(s.dir), nil, 0o600)
 }
 
-// clearSolitary removes the mark. It must succeed before a member is added.
+// clearSolitary removes the marker file that means "never had peers". It must succeed before a member is added.
 func (s *Store) clearSolitary() error {
 	if err := fspath.RemoveIfExists(solitaryPath(s.dir)); err != nil {
 		return err
@@ -31,13 +32,14 @@ func (s *Store) clearSolitary() error {
 	return nil
 }
 
-// Solitary reports whether the member has a peer port, but has never had peers.
+// Solitary reports whether the etcd member listens for peers, but none has ever joined.
 func (s *Store) Solitary() bool { return s.solitary.Load() }
 
-// IsSolitary is like Store.Solitary, for the state in dir.
+// IsSolitary reports whether the etcd member stored in dir is set up to accept peers, but none has ever joined.
 func IsSolitary(dir string) bool { return fspath.Exists(solitaryPath(dir)) }
 
-// clearStaleSolitary removes the mark if an older release, which does not know it, has added members.
+// clearStaleSolitary removes the "never had peers" marker file if the member does have peers. That happens if they
+// joined under an older release, which does not maintain the file.
 func (s *Store) clearStaleSolitary() error {
 	if len(s.member.Cluster().Members()) > 1 {
 		return s.clearSolitary()

@@ -33,9 +33,10 @@ type Store struct {
 	incarnation int64
 	joiner      *joiner // nil unless Join has started the member
 	streams     streams
-	solitary    atomic.Bool                     // whether solitaryFile exists
-	peerPort    atomic.Int32                    // 0 unless other servers may connect
-	connected   atomic.Pointer[context.Context] // see Connected; nil unless other servers may connect
+	solitary    atomic.Bool  // the member listens for peers, but none has ever joined
+	peerPort    atomic.Int32 // 0 unless other servers may connect
+	// connected is cancelled when the member has had no leader for leaderTimeout. It is nil if peers are not accepted.
+	connected atomic.Pointer[context.Context]
 
 	snapshots sync.RWMutex // held for reading by each open Snapshot
 }
@@ -78,8 +79,7 @@ func (s *Store) Health(ctx context.Context) error {
 	return nil
 }
 
-// CheckSpace returns an error for users if the embedded member rejects writes because its disk is
-// full.
+// CheckSpace returns a user-facing error if embedded etcd is rejecting writes because the disk is full.
 func (s *Store) CheckSpace() error {
 	if s.space == nil {
 		return nil

@@ -19,8 +19,8 @@ func newWatcher(client *clientv3.Client, member *etcdserver.EtcdServer) clientv3
 	return namelessWatcher{clientv3.NewWatchFromWatchClient(watchClient{adapter.WatchServerToWatchClient(v3rpc.NewWatchServer(member))}, client)}
 }
 
-// namelessWatcher passes etcd's watcher a context whose String method returns "". Formatting the original context would
-// read its values, which other goroutines may be modifying.
+// namelessWatcher wraps each watch's context so that its String method returns "". This avoids a data race: etcd's
+// watcher formats the context as a string, which reads context values that other goroutines may be modifying.
 type namelessWatcher struct{ clientv3.Watcher }
 
 type namelessContext struct{ context.Context }
@@ -44,7 +44,7 @@ type watchStream struct {
 
 	mu      sync.Mutex
 	queue   []*pb.WatchRequest
-	sending bool // true while sendQueue runs, and after the stream has ended
+	sending bool // whether the sendQueue goroutine is running; stays true after a send error, to prevent a restart
 }
 
 // Send queues a request without blocking. The client learns from Recv that the stream has ended.

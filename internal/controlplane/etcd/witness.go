@@ -29,20 +29,23 @@ const (
 	witnessFile = "witness.json" // in the member directory
 	// exchangeInterval is how often a running member exchanges log indexes with its peers.
 	exchangeInterval = 10 * time.Second
-	// exchangeTimeout bounds one exchange of log indexes, in case a peer accepts the connection but does not respond.
+	// exchangeTimeout limits how long to wait for a peer's raft log indexes, in case it accepts the connection but
+	// hangs.
 	exchangeTimeout = 5 * time.Second
 	// sampleTimeout bounds the linearizable read in durableIndex.
 	sampleTimeout = time.Second
 )
 
-// ErrDuplicate means that the member is already running elsewhere.
-var ErrDuplicate = errors.New("this data directory is a copy of a running server's")
+// ErrDuplicate means that another process is already running with this etcd member's ID.
+var ErrDuplicate = errors.New("this data directory is a copy of a running server's data directory")
 
-// witness detects a member whose data directory was rolled back, or that runs on two hosts. Raft assumes that neither
-// happens: such a member forgets entries that it has acknowledged, so it may elect a leader that lacks committed writes.
+// witness detects an etcd member whose data directory was rolled back, or is in use on two hosts. Both cases break
+// raft's safety: the member lacks entries that it has acknowledged, so it may help elect a leader that is missing
+// committed writes.
 //
-// Members exchange and save the highest known log index of every member, periodically and before starting raft. Any two
-// members therefore check each other before they form a quorum. Older releases do not take part.
+// Each member saves the highest raft log index that it has seen for every member. Members exchange these indexes
+// periodically, and also before starting raft, so that they check each other before they can form a quorum. Members
+// that run an older release skip the exchange.
 type witness struct {
 	dir     string
 	peers   *Peers
@@ -90,7 +93,7 @@ func (w *witness) attach(member *etcdserver.EtcdServer) {
 	w.member.Store(member)
 }
 
-// close stops in-flight requests from writing to the directory, which another member may take over.
+// close prevents in-flight peer requests from writing to the data directory, so that a new member can safely reuse it.
 func (w *witness) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,8 +108,8 @@ func (w *witness) run(ctx context.Context) {
 	case <-w.member.Load().ReadyNotify():
 	}
 	for ctx.Err() == nil {
-		// Ignore ErrDuplicate. This member keeps running; the one with the copied data directory detects the conflict
-		// before it starts.
+		// Ignore ErrDuplicate and keep running. The duplicate member gets the same error at startup, and does not
+		// start.
 		_ = w.exchange(ctx, nil)
 		select {
 		case <-ctx.Done():
@@ -197,8 +200,9 @@ func peerURLsOf(member *etcdserver.EtcdServer) (urls []string) {
 	return urls
 }
 
-// durableIndex returns a raft log index that is known to be on the member's disk. Applied entries may not be saved yet,
-// so it reads the applied index and then waits for a linearizable read, which completes only after they are saved.
+// durableIndex returns a raft log index that is guaranteed to be on the member's disk. etcd may apply entries before
+// persisting them, so durableIndex takes the applied index and then performs a linearizable read. That read completes
+// only after the entries are persisted.
 func durableIndex(ctx context.Context, member *etcdserver.EtcdServer) (index uint64, ok bool) {
 	if member == nil || member.Leader() == 0 {
 		return 0, false

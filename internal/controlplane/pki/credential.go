@@ -16,9 +16,9 @@ const AdminGroup = "proa:cluster-admins"
 
 const credentialPrefix = "proa:credential:"
 
-// Credential issues the client certificate for a revocable credential. The subject holds only the credential's ID, so
-// the certificate grants no permissions on components that merely verify it against the cluster CA, such as nodes and
-// aggregated API servers.
+// Credential issues the client certificate for a revocable credential. The subject holds the credential's ID instead of
+// a user and groups, and the API server looks them up. Components that only verify the certificate, such as nodes and
+// aggregated API servers, therefore grant it no permissions.
 func (a *Authority) Credential(id string, expires time.Time) (tls.Certificate, error) {
 	return a.issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: credentialPrefix + id}, SubjectKeyId: credentialMark(id), NotAfter: expires,

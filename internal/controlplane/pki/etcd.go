@@ -39,7 +39,8 @@ func OpenEtcd(dir, run string) (EtcdFiles, error) {
 	if err != nil {
 		return EtcdFiles{}, err
 	}
-	pair := filepath.Join(run, "etcd-peer.pem") // one file, so that certificate and key change atomically
+	// Store the certificate and its key in one file, so that both are replaced atomically.
+	pair := filepath.Join(run, "etcd-peer.pem")
 	files := EtcdFiles{CA: filepath.Join(run, "etcd-trusted.crt"), Cert: pair, Key: pair}
 	if err := os.MkdirAll(run, 0o700); err != nil {
 		return files, err

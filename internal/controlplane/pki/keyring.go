@@ -41,9 +41,10 @@ const maxCrossed, maxEtcdCrossed = 5, 50
 
 // Keys are the keys that rotate together.
 type Keys struct {
-	CA         *Authority `json:"ca"` // includes the service account key
+	CA         *Authority `json:"ca"` // the cluster CA, together with the service account signing key
 	FrontProxy *Authority `json:"frontProxy"`
-	Etcd       *Authority `json:"etcd,omitempty"` // nil unless the cluster had a persistent etcd CA when a rotation began
+	// Etcd is the CA for etcd peers. It is set when a key rotation begins, and only if the cluster has a saved etcd CA.
+	Etcd *Authority `json:"etcd,omitempty"`
 }
 
 // Keyring holds a cluster's keys and their rotation state. A keyring with a higher Epoch supersedes
@@ -174,7 +175,9 @@ func (a *Authority) successor(commonName string, maxChain int) (*Authority, erro
 	}
 	earlier := a.cross
 	if len(earlier) == 0 {
-		earlier = [][]byte{a.cert.Raw} // include the first CA, which a joining host looks up in the chain by its hash
+		// On the first rotation, add the original CA to the chain. A host that joins with that CA's hash looks for it
+		// there.
+		earlier = [][]byte{a.cert.Raw}
 	}
 	return &Authority{cert: cert, key: key, cross: append([][]byte{cross}, earlier[:min(len(earlier), maxChain-1)]...)}, nil
 }

@@ -20,8 +20,8 @@ import (
 // Once it exists it is authoritative, and the kubeadm-style files (ca.crt, ca.key and so on) are only copies.
 const KeyringFile = "keyring.json"
 
-// OpenKeyring loads the keyring in dir and refreshes the kubeadm-style copies of its keys. For a new cluster (exists is
-// false), it creates the keys.
+// OpenKeyring loads the keyring in dir, and exports its keys to kubeadm-style files such as ca.crt and ca.key. If the
+// exists argument is false, the cluster is new and missing keys are generated.
 func OpenKeyring(dir string, exists bool) (Keyring, error) {
 	k, err := readKeyring(dir)
 	if err == nil {
@@ -118,8 +118,8 @@ func KeepLaterKeyring(current, restored string) error {
 	return have.Save(restored)
 }
 
-// SignsWithRetired reports whether the signing keys in dir are no longer trusted by a cluster whose key rotation
-// counter (Keyring.Epoch) has reached the given value.
+// SignsWithRetired reports whether the cluster has retired the signing keys in dir. The epoch argument is the cluster's
+// current key rotation counter (Keyring.Epoch).
 func SignsWithRetired(dir string, epoch uint) bool {
 	k, _ := readKeyring(dir) // without a keyring, the epoch is 0
 	return (k.Epoch+1)/stages < epoch/stages

@@ -49,8 +49,8 @@ func (a *Authority) NodeServingCA(excluded []netip.Prefix) (*Authority, error) {
 	return &Authority{cert: cert, key: issued.PrivateKey.(*ecdsa.PrivateKey), cross: a.cross}, nil
 }
 
-// RejectNode returns an error if a server certificate was issued to a node. API clients need this check because, before
-// NodeServingCA existed, the cluster CA may have signed node certificates with node-chosen names.
+// RejectNode returns an error if a serving certificate belongs to a node. API clients call it so that a node cannot
+// impersonate the API server: in older releases, the cluster CA may have signed any DNS name that a node requested.
 func RejectNode(server *x509.Certificate) error {
 	if name := server.Subject.CommonName; strings.HasPrefix(name, "system:node:") {
 		return fmt.Errorf("the certificate belongs to %s, not to an API server", name)

@@ -87,9 +87,9 @@ func OpenExisting(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// OpenFrontProxy loads the front proxy CA from dir, or creates it. Front proxy clients may act on behalf of other
-// users, so this CA is separate from the client CA. A corrupt CA is replaced, which is safe because its certificate is
-// published at every startup.
+// OpenFrontProxy loads the front proxy CA from dir, or creates it. It is separate from the client CA, because its
+// certificates allow acting on behalf of other users. A corrupt CA is replaced. That is safe because the API server
+// publishes the current CA certificate at every startup.
 func OpenFrontProxy(dir string) (*Authority, error) {
 	const file, commonName = "front-proxy-ca", "proa-front-proxy-ca"
 	a, err := open(dir, file, commonName)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestOpenKeepsItsAuthority(t *testing.T) {
+func TestOpenReusesExistingCA(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "pki")
 	first, err := Open(dir)
 	if err != nil {
@@ -36,9 +36,9 @@ func TestOpenKeepsItsAuthority(t *testing.T) {
 	}
 }
 
-// TestAClockIsPutRight checks certificates issued while the host's clock was a day ahead, and the CA on a host whose
+// TestCertificatesSurviveClockCorrection checks certificates issued while the host's clock was a day ahead, and the CA on a host whose
 // clock was reset.
-func TestAClockIsPutRight(t *testing.T) {
+func TestCertificatesSurviveClockCorrection(t *testing.T) {
 	a, err := Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestAClockIsPutRight(t *testing.T) {
 	}
 }
 
-func TestLeavesAreTrustedForTheirUseAlone(t *testing.T) {
+func TestLeafCertificatesAreLimitedToTheirKeyUsage(t *testing.T) {
 	a, err := Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestAnExistingClusterGetsNoNewKeys(t *testing.T) {
 	}
 }
 
-func TestADamagedFrontProxyCAIsReplaced(t *testing.T) {
+func TestCorruptFrontProxyCAIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	for _, content := range []string{"", "junk"} {
 		if err := os.WriteFile(filepath.Join(dir, "front-proxy-ca.key"), []byte(content), 0o600); err != nil {

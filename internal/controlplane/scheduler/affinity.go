@@ -8,11 +8,13 @@ import (
 // interPodAffinity holds per-domain pod counts for checking required (anti-)affinity. It covers the terms of both the
 // incoming pod and the existing pods.
 type interPodAffinity struct {
-	// For each affinity term's topology, the existing pods that match all of the incoming pod's affinity terms.
+	// matchAffinity counts, per topology domain, the existing pods that match all of the incoming pod's affinity terms.
+	// It has one entry for each term's topology key.
 	matchAffinity     []domainCounts
 	matches           int64          // total of matchAffinity; 0 if no pod in the cluster matches
 	matchAntiAffinity []domainCounts // one per anti-affinity term: existing pods that match it
-	// For each topology key, the anti-affinity terms of existing pods that match the incoming pod.
+	// existingAntiAffinity counts, per topology domain, how many anti-affinity terms of existing pods select the
+	// incoming pod. It has one entry for each topology key.
 	existingAntiAffinity []domainCounts
 }
 
@@ -27,7 +29,7 @@ var (
 	reasonAntiAffinity         = []Reason{{"node(s) didn't match pod anti-affinity rules", true, InterPodAffinity}}
 )
 
-// newInterPodAffinity returns zeroed counts for a pod's required terms.
+// newInterPodAffinity returns empty per-domain counters for each required affinity and anti-affinity term of a pod.
 func (c *Cluster) newInterPodAffinity(pod *podInfo) (a interPodAffinity) {
 	for i := range pod.requiredAffinity {
 		a.matchAffinity = append(a.matchAffinity, domainCounts{topology: c.topology(pod.requiredAffinity[i].topologyKey)})

@@ -30,7 +30,7 @@ func (c *Cluster) countClaimUses(p *podInfo, change int) {
 type volumeConflicts struct {
 	limits    VolumeLimiter // nil for a pod without volume claims
 	exclusive []types.NamespacedName
-	uses      int // how often other pods use this pod's ReadWriteOncePod claims
+	uses      int // number of references from other pods to this pod's ReadWriteOncePod claims
 }
 
 func (c *Cluster) newVolumeConflicts(all []PodClaims) (v volumeConflicts) {

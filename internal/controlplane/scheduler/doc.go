@@ -10,7 +10,7 @@
 //	  ▲           └─fits nowhere─▶ Preempt ─▶ unschedulable ──a change that may help──┐
 //	  └───────────────────────────────────────────────────────────────────────────────┘
 //
-// These files have no side effects:
+// The scheduling logic is in the following files, which have no side effects:
 //
 //	cluster.go         the cache: nodes, their pods, and indexes; node.go, pod.go, pod_index.go its parts
 //	topology.go        counts per topology domain

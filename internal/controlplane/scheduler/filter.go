@@ -36,8 +36,8 @@ const (
 	AllFilters Filters = 1<<iota - 1
 )
 
-// rejection identifies the filter that rejected a node, among those that do not depend on the node's pods. It is cached per
-// node for equivalent pods.
+// rejection identifies which static filter rejected a node. Static filters, such as the taint check, do not depend on
+// the pods on the node, so their result is cached and reused for equivalent pods.
 type rejection uint8
 
 const (
@@ -111,7 +111,7 @@ func (p *placement) applicableFilters() []filter {
 // filter runs all filters against a node. Pods of equal or higher priority that are nominated for the node are treated as
 // running there. Nominated pods may still land elsewhere, so the pod must also fit without them.
 func (p *placement) filter(n *node) []Reason {
-	if len(n.nominees) > 0 { // fast path: most nodes have no nominated pods
+	if len(n.nominees) > 0 { // most nodes have no nominated pods and skip this extra pass
 		if reasons := p.filterWithNominees(n); len(reasons) > 0 {
 			return reasons
 		}

@@ -32,13 +32,13 @@ type PodClaims interface {
 	Reserve(nodeName string) (Reservation, error)
 }
 
-// VolumeLimiter is optionally implemented by PodClaims whose volumes can conflict with other pods' volumes. The other
-// pods include assumed and nominated pods, but not preemption victims.
+// VolumeLimiter is an optional interface of PodClaims for checking attach limits and exclusive claims. These checks
+// take assumed and nominated pods into account, and ignore preemption victims.
 type VolumeLimiter interface {
 	// ExclusiveClaims returns the PersistentVolumeClaims that no other pod may use, without duplicates.
 	ExclusiveClaims() []types.NamespacedName
-	// FilterAttachLimits returns the reasons why a node cannot attach the pod's volumes, given the claims that other
-	// pods on the node use.
+	// FilterAttachLimits checks whether the pod's volumes would exceed the node's attach limits, and returns the
+	// reasons if so. The last argument lists the claims that other pods on the node already use.
 	FilterAttachLimits(nodeName string, others []types.NamespacedName) []Reason
 }
 
@@ -77,7 +77,7 @@ type Reservation interface {
 	Release()
 }
 
-// claimKind pairs the volume or device binder with the scheduler filters that its claims affect.
+// claimKind describes one kind of claim, volumes or devices: its Claims implementation and the filters that it affects.
 type claimKind struct {
 	Claims
 	filter Filters // the filter that rejects a node because of these claims

@@ -197,7 +197,7 @@ func TestNoSecondPreemptionWhileVictimsAreDeleted(t *testing.T) {
 }
 
 // When a victim is deleted, only the waiting pods that it helps are retried.
-func TestVictimsEndHelpsItsPreemptor(t *testing.T) {
+func TestVictimTerminationRetriesPreemptor(t *testing.T) {
 	cluster := fullNodes("a", "b", "c")
 	first, second, small := makePod("p", "3", priority(5)), makePod("q", "3", priority(5)), makePod("r", "1")
 	freed := preempt(t, cluster, first)
@@ -218,7 +218,7 @@ func TestVictimsEndHelpsItsPreemptor(t *testing.T) {
 }
 
 // For any pods on a node, all victims have a lower priority, all are necessary, and the pod fits without them.
-func TestPreemptionIsNeededAndEnough(t *testing.T) {
+func TestPreemptionIsNecessaryAndSufficient(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cluster := NewCluster()
 		cluster.SetNode(makeNode("a", "4", func(n *v1.Node) { n.Status.Allocatable[v1.ResourcePods] = *defaultRequests.Memory() }))

@@ -19,18 +19,19 @@ const (
 // podsPerRound keeps a burst in one namespace from starving the others. Pods are scheduled in rounds, and each
 // namespace gets at most podsPerRound pods per round. Within a round, pods are scheduled in arrival order.
 //
-// Each namespace numbers its active pods consecutively, starting after the highest number popped so far. This number is
-// the pod's turn, and turn/podsPerRound is its round.
+// When a pod becomes active, it gets its namespace's next sequence number, which is higher than any number
+// popped so far. The pod's round is that number divided by podsPerRound.
 const podsPerRound = 64
 
-// Queue holds the pods that wait to be scheduled. It has no clock: callers pass the time. A pod moves like this:
+// Queue holds the pods that are waiting to be scheduled. It never reads the clock; callers pass the current time. Pods
+// move between its heaps as follows:
 //
 //	active ──Pop──▶ (in flight) ──AddUnschedulable──▶ unschedulable ──ClusterChanged──▶ backoff ─┐
 //	  ▲                         └──AddFailed──▶ errorBackoff ────────────due────────────────────┤
 //	  └─────────────────────────due, or nothing else is active──────────────────────────────────┘
 //
-// A pod in backoff is popped early if no pod is active, because that backoff exists only to let other pods go first. A
-// pod in errorBackoff is never popped early, because it would probably fail again.
+// If the active heap is empty, Pop takes a pod from the backoff heap before its delay expires, because the delay exists
+// only to let other pods go first. Pods in errorBackoff always wait, because they would probably fail again.
 type Queue struct {
 	pods          map[types.UID]*queuedPod
 	active        podHeap // sorted by priority, then by namespace round-robin (see podsPerRound), then by arrival
@@ -41,7 +42,7 @@ type Queue struct {
 	arrivals      uint64
 	// The last round-robin sequence number assigned in each namespace (see podsPerRound).
 	lastTurns map[string]uint64
-	served    uint64 // the highest round-robin sequence number popped so far
+	served    uint64 // highest sequence number of any popped pod, for round-robin between namespaces
 }
 
 // queuedPod is a pod in the queue.

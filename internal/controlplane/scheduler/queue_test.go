@@ -33,7 +33,7 @@ func TestQueueOrder(t *testing.T) {
 	}
 }
 
-func TestQueueWakesByConcern(t *testing.T) {
+func TestQueueRetriesOnlyOnRelevantChanges(t *testing.T) {
 	q := NewQueue()
 	for _, name := range []string{"short", "repelled"} {
 		q.Set(makePod(name, "1"), true)
@@ -50,7 +50,7 @@ func TestQueueWakesByConcern(t *testing.T) {
 	expectPop(t, q, start, "repelled")
 }
 
-func TestQueueRests(t *testing.T) {
+func TestQueueBackoff(t *testing.T) {
 	q := NewQueue()
 	q.Set(makePod("again", "1"), true)
 	for range 3 {
@@ -70,7 +70,7 @@ func TestQueueRests(t *testing.T) {
 	expectPop(t, q, start.Add(8*time.Second), "again")
 }
 
-func TestQueueTriesAnywayAfterAWhile(t *testing.T) {
+func TestQueueRetriesUnschedulablePodsAfterTimeout(t *testing.T) {
 	q := NewQueue()
 	q.Set(makePod("p", "1"), true)
 	q.Pop(start)

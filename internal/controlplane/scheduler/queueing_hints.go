@@ -93,8 +93,8 @@ func hasRoom(n *node, p *podInfo) bool {
 	return len(filterResources(&placement{pod: p}, &rest)) == 0
 }
 
-// claimChangeMayHelp reports whether to retry a pod after a volume or device change. A pod rejected only for resources
-// is retried only if it requests extended resources, which devices may now provide.
+// claimChangeMayHelp reports whether to retry a pod after a volume or device change. If NodeResourcesFit was the only
+// failed filter, the change can help only a pod that requests extended resources, which DRA devices can provide.
 func claimChangeMayHelp(p *podInfo, failed Filters) bool {
 	return failed != NodeResourcesFit || len(p.requests.others) > 0
 }

@@ -73,8 +73,8 @@ func allResolvable(reasons []Reason) bool {
 	return !slices.ContainsFunc(reasons, func(r Reason) bool { return !r.Resolvable })
 }
 
-// isJudgedByNode reports whether each node's filter result depends only on that node, and so can be reused for replicas
-// of the pod.
+// isJudgedByNode reports whether the pod's filter result on each node is independent of all other nodes. If so, the
+// results can be cached and reused for the pod's replicas.
 func (p *placement) isJudgedByNode() bool {
 	a := &p.required.affinity
 	// Results for a nominated pod cannot be shared, because it may use resources that are reserved only for it.
@@ -122,7 +122,7 @@ func (r *rejections) useBudgets(budgets []*policyv1.PodDisruptionBudget) {
 		r.budgets[b] = true
 	}
 	for i := range r.nodes {
-		// Discard only successful preemption results, because failures do not depend on budgets.
+		// Discard the cached victims. Cached failures stay valid, because budgets affect only the choice of victims.
 		r.nodes[i].preemption = nil
 	}
 }

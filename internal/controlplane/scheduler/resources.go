@@ -51,8 +51,8 @@ func (q *quantities) add(other quantities) {
 	}
 }
 
-// subtract subtracts another set of quantities from q. It returns false if a sum had saturated, in which
-// case q must be recomputed.
+// subtract subtracts the given quantities from q. It returns false if a value in q had been capped at math.MaxInt64.
+// The result is then inexact, and the caller must recompute q.
 func (q *quantities) subtract(other quantities) (exact bool) {
 	exact = max(q.cpu, q.memory, q.ephemeralStorage) < math.MaxInt64
 	q.cpu -= other.cpu
@@ -108,8 +108,8 @@ func generalRequests(pod *v1.Pod) (requests, nonZero quantities) {
 	return requests, quantities{cpu: nonZero.cpu, memory: nonZero.memory}
 }
 
-// isSimple reports whether the pod's requests are just the sum of its container requests. This enables a much faster
-// path that applies to most pods until they start.
+// isSimple reports whether the pod's requests are just the sum of its container requests, which is much faster to
+// compute. That is true of most pods that have not started yet.
 func isSimple(pod *v1.Pod) bool {
 	return len(pod.Spec.InitContainers) == 0 && pod.Spec.Overhead == nil && pod.Spec.Resources == nil && pod.Status.Resources == nil && len(pod.Status.ContainerStatuses) == 0
 }

@@ -101,8 +101,7 @@ func scoreNodeAffinity(p *placement, nodes []*node, scores []int64) bool {
 	return normalize(scores, false)
 }
 
-// For scoring, the total size of a pod's images, in bytes, is clamped between minImageSize and maxImageSize times
-// the number of images.
+// The image locality score clamps the total size of a pod's n images to the range [minImageSize, n*maxImageSize] bytes.
 const (
 	minImageSize = 23 << 20
 	maxImageSize = 1000 << 20

@@ -229,7 +229,7 @@ func TestPreemptionOnServer(t *testing.T) {
 }
 
 // A pod that is scheduled elsewhere releases the reservation on its nominated node to waiting pods.
-func TestNominationEnds(t *testing.T) {
+func TestNominationIsCleared(t *testing.T) {
 	c := start(t)
 	high := c.addHighPriority()
 	c.addNode("large", "4")

@@ -20,7 +20,7 @@ import (
 type statusUpdate struct {
 	reason, message string     // for the PodScheduled condition, which is left unchanged if reason is empty
 	nomination      Nomination // KeepNomination if unchanged
-	node            string     // the nominated node, for SetNomination
+	node            string     // new status.nominatedNodeName; used only if nomination is SetNomination
 }
 
 // statusReporter writes events and pod statuses in the background. If several updates of one pod are pending, only

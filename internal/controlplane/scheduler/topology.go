@@ -88,7 +88,7 @@ func (d *domainCounts) add(n *node, change int64) bool {
 	return true
 }
 
-// at returns the count of the domain that a node is in.
+// at returns the counter for node n's topology domain, or 0 if there is none.
 func (d *domainCounts) at(n *node) int64 {
 	if domain := d.domainOf(n); domain != noDomain && domain < len(d.counts) {
 		return d.counts[domain]

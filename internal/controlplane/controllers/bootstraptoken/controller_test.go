@@ -11,7 +11,7 @@ import (
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 )
 
-func TestOnlyExpiredTokensGo(t *testing.T) {
+func TestOnlyExpiredTokensAreDeleted(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	secret := func(name string, kind v1.SecretType, end time.Time) *v1.Secret {
 		s := &v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}, Type: kind}

@@ -19,8 +19,8 @@ const (
 	maxLifetime = 365 * 24 * time.Hour
 	minLifetime = 10 * time.Minute
 	backdate    = 5 * time.Minute
-	// Backdating normally moves both ends of the validity period. For a lifetime below shortLifetime, it moves only
-	// NotBefore.
+	// shortLifetime is the lifetime below which only a certificate's NotBefore is backdated. For longer lifetimes,
+	// NotAfter is moved back by the same amount.
 	shortLifetime = 8 * time.Hour
 )
 

@@ -141,7 +141,7 @@ func TestSign(t *testing.T) {
 
 func ptr[T any](v T) *T { return &v }
 
-func TestLeftFor(t *testing.T) {
+func TestRemainingTime(t *testing.T) {
 	r := &certificatesv1.CertificateSigningRequest{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now)}}
 	if got := remainingTime(r, now.Add(time.Hour)); got != 23*time.Hour {
 		t.Errorf("pending: %v", got)
@@ -161,7 +161,7 @@ func TestLeftFor(t *testing.T) {
 	}
 }
 
-func TestANodesServerGetsItsOwnNamesAlone(t *testing.T) {
+func TestServingCertificateIsLimitedToTheNodesOwnNames(t *testing.T) {
 	node := func(name, pods string) *v1.Node {
 		return &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1.NodeSpec{PodCIDR: pods}}
 	}

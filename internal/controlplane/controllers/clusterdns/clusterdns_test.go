@@ -61,7 +61,7 @@ func TestEveryResolverIsListedForItsOwnNode(t *testing.T) {
 	}
 }
 
-func TestPlanSettles(t *testing.T) {
+func TestPlanConverges(t *testing.T) {
 	want := wantSlices([]*v1.Node{node("a", "10.42.0.1:53", v1.ConditionTrue)})
 	have := []*discovery.EndpointSlice{{ObjectMeta: metav1.ObjectMeta{Name: "kube-dns-ipv6"}}, {ObjectMeta: metav1.ObjectMeta{Name: "kube-dns-ipv4", UID: "u"}}}
 	s := plan(want, have)
@@ -75,7 +75,7 @@ func TestPlanSettles(t *testing.T) {
 
 // The controller creates the Service with its address and restores it after a deletion. It leaves a Service with a
 // selector alone.
-func TestTheServiceIsKeptAndGivenAway(t *testing.T) {
+func TestServiceIsManagedUntilItGetsASelector(t *testing.T) {
 	const addr = "10.43.0.10"
 	s := apitest.Start(t, func(c *apiserver.Config) { c.ServiceCIDRs = []netip.Prefix{netip.MustParsePrefix("10.43.0.0/16")} })
 	factory, start := s.Informers(t)

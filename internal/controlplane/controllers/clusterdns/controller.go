@@ -90,7 +90,9 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 func (c *controller) create(ctx context.Context) (*v1.Service, error) {
 	services := c.client.CoreV1().Services(namespace)
 	created, err := services.Create(ctx, wantService(c.ips), metav1.CreateOptions{})
-	if apierrors.IsInvalid(err) { // if the Service exists, its cluster IP is taken, so the error is Invalid, not AlreadyExists
+	// Check whether the Service already exists. In that case Create fails with Invalid rather than AlreadyExists,
+	// because the requested cluster IP is already allocated.
+	if apierrors.IsInvalid(err) {
 		if have, getErr := services.Get(ctx, service, metav1.GetOptions{}); getErr == nil {
 			return have, nil
 		}

@@ -85,9 +85,9 @@ func wantSlices(nodes []*v1.Node) map[string]*discovery.EndpointSlice {
 	return want
 }
 
-// resolversOf returns a node's resolver addresses, at most one per pod CIDR. They come from an annotation that the node
-// writes itself. Only the node's own address (the first in the CIDR) is accepted, because an invalid address would
-// block the updates of the EndpointSlice that all nodes share.
+// resolversOf returns the DNS resolver addresses in a node's annotation, at most one per pod CIDR. The node writes the
+// annotation itself, so only its own IP, the first in each pod CIDR, is accepted. All nodes share an EndpointSlice, and
+// one invalid address would make every update of that slice fail.
 func resolversOf(n *v1.Node) (all []netip.AddrPort) {
 	for _, cidr := range n.Spec.PodCIDRs {
 		pods, err := netip.ParsePrefix(cidr)

@@ -1,5 +1,6 @@
-// Package cronjob creates Jobs on a schedule. It sleeps until the next start time of each CronJob. If it missed
-// start times, it starts one Job, provided that startingDeadlineSeconds allows it.
+// Package cronjob implements the CronJob controller, which creates Jobs on a schedule. Each CronJob is requeued for its
+// next scheduled time. If scheduled runs were missed, only one Job is started to catch up, and only within
+// startingDeadlineSeconds.
 package cronjob
 
 import (

@@ -10,11 +10,12 @@ import (
 // maxShift is an upper bound on a single daylight saving time shift.
 const maxShift = 3 * time.Hour
 
-// fixedTime is a schedule with fixed times of day. As in cron(8), each time fires exactly once on the day of a daylight
-// saving transition: a skipped time is delayed by the length of the shift, and a repeated time fires on its first
-// occurrence. Schedules whose hour or minute starts with "*" follow elapsed time instead.
+// fixedTime is a cron schedule with fixed times of day, such as "30 2 * * *". As in cron(8), each time fires exactly
+// once on the day of a daylight saving change. If the clock jumps from 02:00 to 03:00, a 02:30 job runs at 03:30. If
+// 02:30 occurs twice, the job runs only the first time. Schedules whose hour or minute starts with "*" do not get this
+// treatment.
 type fixedTime struct {
-	clock cron.SpecSchedule // operates on wall-clock times that are represented as UTC
+	clock cron.SpecSchedule // the schedule, evaluated on local wall-clock times as if they were UTC
 	zone  *time.Location    // time.Local means the zone of Next's argument
 }
 

@@ -90,7 +90,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestTheTimeZoneDecides(t *testing.T) {
+func TestScheduleUsesTheTimeZone(t *testing.T) {
 	cj := hourly(schedule("30 9 * * *"), func(cj *batchv1.CronJob) {
 		cj.Spec.TimeZone = ptr("Asia/Tokyo") // nine hours ahead, no daylight saving time
 		cj.CreationTimestamp = metav1.NewTime(noon.Add(-24 * time.Hour))

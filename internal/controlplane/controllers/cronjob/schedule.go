@@ -55,7 +55,8 @@ func latestStart(s cron.Schedule, since, now time.Time) (latest time.Time, misse
 		return time.Time{}, 0, errNoStartTime
 	}
 	missed = int(now.Sub(first)/interval) + 1
-	if every, ok := s.(cron.ConstantDelaySchedule); ok { // an @every schedule, counted from the first start
+	// An @every schedule has a constant interval, so its latest start time can be computed directly.
+	if every, ok := s.(cron.ConstantDelaySchedule); ok {
 		return first.Add(time.Duration(missed-1) * every.Delay), missed, nil
 	}
 	return latestBefore(s, first, now, interval), missed, nil

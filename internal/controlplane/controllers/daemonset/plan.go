@@ -32,7 +32,7 @@ type snapshot struct {
 type step struct {
 	remove  []*v1.Pod
 	create  []string // node names
-	failed  []string // nodes on which a failed pod is deleted
+	failed  []string // nodes whose backoff must be increased, because their pod has failed
 	events  []event
 	status  appsv1.DaemonSetStatus
 	recheck time.Duration
@@ -240,7 +240,7 @@ func scaled(v *intstr.IntOrString, of int) int {
 	}
 	n, err := intstr.GetScaledValueFromIntOrPercent(v, of, true)
 	if err != nil {
-		return 0 // the API server rejects invalid values
+		return 0 // cannot happen: the API server has validated the value
 	}
 	return n
 }

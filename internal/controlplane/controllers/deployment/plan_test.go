@@ -312,7 +312,7 @@ func TestProportions(t *testing.T) {
 	}
 }
 
-func TestHistoryIsCut(t *testing.T) {
+func TestHistoryIsTruncated(t *testing.T) {
 	h := ""
 	for i := range 1000 {
 		h = appendHistory(h, fmt.Sprint(1000+i))

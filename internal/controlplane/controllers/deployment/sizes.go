@@ -42,7 +42,7 @@ func scaled(v *intstr.IntOrString, of int32, up bool) int32 {
 	}
 	n, err := saturate.Percent(v, of, up)
 	if err != nil {
-		return 0 // the API server rejects invalid values
+		return 0 // cannot happen: the API server has validated the value
 	}
 	return n
 }

@@ -76,7 +76,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestADisruptionThatNeverCameIsTakenBack(t *testing.T) {
+func TestStaleDisruptionTargetCondition(t *testing.T) {
 	p := pods(1, 0)[0]
 	if _, has := staleIn(p, now); has {
 		t.Error("no condition, nothing to take back")

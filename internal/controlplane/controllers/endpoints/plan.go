@@ -190,7 +190,9 @@ func truncate(subsets []v1.EndpointSubset) ([]v1.EndpointSubset, bool) {
 	return kept, true
 }
 
-// share returns room*part/whole, rounded up and capped at part.
+// share returns how many addresses one subset keeps when Endpoints are truncated proportionally. The arguments are the
+// subset's address count, the count of all subsets, and the total to keep. The result is rounded up, but never exceeds
+// the subset's count.
 func share(part, whole, room int) int {
 	if whole == 0 {
 		return 0

@@ -29,7 +29,7 @@ func PodServices(services cache.SharedIndexInformer) (func(old, current any) []s
 
 // listed is a Service lister that returns a fixed list, ignoring the namespace and selector.
 type listed struct {
-	corelisters.ServiceNamespaceLister // nil: Get is never called
+	corelisters.ServiceNamespaceLister // embedded only to satisfy the interface; nil, as Get is never called
 	services                           []*v1.Service
 }
 

@@ -19,7 +19,7 @@ func endpoints() *v1.Endpoints {
 	}
 }
 
-func TestOneSliceAFamilyAndPorts(t *testing.T) {
+func TestOneSlicePerIPFamilyAndPortSet(t *testing.T) {
 	e := endpoints()
 	want := wanted(e)
 	if len(want) != 2 {

@@ -21,7 +21,7 @@ func (c *collector) resource(id identity) (metadata.ResourceInterface, error) {
 	c.mu.Unlock()
 	if !known {
 		c.loop.AddAfter(discoverKey, 0)
-		return nil, fmt.Errorf("%s %s has an owner or kind that the API does not serve: %s", id.namespace, id.name, id.kind)
+		return nil, fmt.Errorf("cannot look up %s/%s: the API server does not serve its kind, %s", id.namespace, id.name, id.kind)
 	}
 	if !k.namespaced {
 		return c.Metadata.Resource(k.resource), nil

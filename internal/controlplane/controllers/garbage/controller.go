@@ -113,7 +113,7 @@ func (c *collector) reconcile(ctx context.Context, key string) error {
 		return c.discover()
 	}
 	if !c.isComplete() {
-		c.loop.AddAfter(key, 20*time.Millisecond) // the graph is still being populated at startup
+		c.loop.AddAfter(key, 20*time.Millisecond) // retry once the ownership graph has finished its initial sync
 		return nil
 	}
 	return c.collect(ctx, types.UID(key))
@@ -216,8 +216,8 @@ func (c *collector) kindsChanged() {
 	c.loop.AddAfter(discoverKey, afterNewKind[0])
 }
 
-// discoveryAfter returns when the next discovery is due. The runs cannot all be queued in advance, because the work
-// queue keeps only the earliest delay of a key, so each run schedules the next.
+// discoveryAfter returns when API discovery should next run, given the time of the last run. Runs are scheduled one at
+// a time, because the work queue keeps only the earliest of several AddAfter calls for the same key.
 func (c *collector) discoveryAfter(last time.Time) time.Time {
 	if changed := c.changed.Load(); changed != nil {
 		for _, d := range afterNewKind {
@@ -340,7 +340,7 @@ func (c *collector) stateOf(ctx context.Context, dependent identity, ref metav1.
 		if p == emptying {
 			return waiting, nil
 		}
-		// A terminating owner still counts as existing. Its removal will requeue the dependent.
+		// The owner counts as existing even if it is terminating. The dependent is requeued once the owner is gone.
 		return exists, nil
 	}
 	if _, left := c.released.Get(ref.UID); left {

@@ -1,5 +1,5 @@
-// Package garbage implements the garbage collector: it deletes objects whose owners
-// were deleted, and completes the deletion of owners.
+// Package garbage implements the garbage collector. It deletes objects whose owners no longer exist, and handles the
+// finalizers of foreground and orphan deletion.
 //
 //	owner deleted with     its finalizer          what happens
 //	background             none                   the owner is deleted first, its dependents follow

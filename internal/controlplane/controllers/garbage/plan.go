@@ -57,8 +57,9 @@ func judge(finalizers []string, owners []owner, dependents []object) verdict {
 	case isThere:
 		return verdict{drop: lost}
 	case isDeparted && len(dependents) > 0:
-		// An owner is in foreground deletion, so this object is deleted in the foreground too. If one of its dependents is
-		// also in foreground deletion, the objects may form a cycle and deadlock, so this object must not block its owners.
+		// Propagate the owner's foreground deletion to this object. If a dependent is already in foreground deletion,
+		// there may be an ownership cycle. In that case, clear this object's blockOwnerDeletion flags to avoid a
+		// deadlock.
 		circle := slices.ContainsFunc(dependents, func(d object) bool { return d.phase == emptying })
 		return verdict{unblock: circle, remove: policy(metav1.DeletePropagationForeground)}
 	case slices.Contains(finalizers, metav1.FinalizerOrphanDependents):

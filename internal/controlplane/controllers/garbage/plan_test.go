@@ -53,7 +53,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestEmptyWaitsForBlockingDependentsOnly(t *testing.T) {
+func TestForegroundDeletionWaitsOnlyForBlockingDependents(t *testing.T) {
 	yes := true
 	blocking := []metav1.OwnerReference{{UID: "o", BlockOwnerDeletion: &yes}}
 	free := []metav1.OwnerReference{{UID: "o"}}

@@ -94,8 +94,8 @@ func (c *controller) jobChanged(old, current any) []string {
 	return keys
 }
 
-// orphanKey returns the queue key of a pod that has the tracking finalizer but that no Job will count in its status,
-// and nil for other pods.
+// orphanKey returns the queue key of an orphaned pod, or nil for any other pod. An orphaned pod still has the Job
+// tracking finalizer, although no Job is going to count it.
 func (c *controller) orphanKey(o any) []string {
 	p, ok := o.(*v1.Pod)
 	if !ok || !isTracked(p) || c.isCounted(p) {

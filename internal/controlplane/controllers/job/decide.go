@@ -34,7 +34,7 @@ type decision struct {
 
 	active   []*v1.Pod
 	done     indexes // succeeded indexes, including those not counted yet
-	counted  indexes // succeeded indexes that the status contains
+	counted  indexes // succeeded indexes that are already recorded in the Job status
 	failed   indexes
 	perIndex bool
 	replaced map[int]*v1.Pod // by index: failed pods that have not been replaced yet
@@ -96,8 +96,8 @@ func uncountedPods(s snapshot, uncounted []types.UID, ended func(*v1.Pod) bool) 
 	})
 }
 
-// earlierVerdict returns the Job's existing SuccessCriteriaMet or FailureTarget condition, a new FailureTarget if a
-// FailJob rule matches a pod, or nil.
+// earlierVerdict returns the Job's SuccessCriteriaMet or FailureTarget condition, if it already has one. Otherwise it
+// returns a new FailureTarget condition if a failed pod matches a FailJob rule, and nil if none does.
 func earlierVerdict(s snapshot) *batchv1.JobCondition {
 	if c := conditionOf(s.job, batchv1.JobSuccessCriteriaMet); c != nil {
 		return c

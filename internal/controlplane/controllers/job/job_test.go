@@ -242,7 +242,7 @@ func TestEveryPodIsCountedOnce(t *testing.T) {
 	})
 }
 
-func TestBackoffLimitEndsTheJob(t *testing.T) {
+func TestBackoffLimitFailsTheJob(t *testing.T) {
 	c := newCluster(newJob(2, 4, limit(1)))
 	c.step()
 	c.finish(c.pods[0], v1.PodFailed, 1)
@@ -269,7 +269,7 @@ func TestBackoffLimitEndsTheJob(t *testing.T) {
 	}
 }
 
-func TestPerIndexLimitLosesIndexesAlone(t *testing.T) {
+func TestBackoffLimitPerIndexFailsIndividualIndexes(t *testing.T) {
 	c := newCluster(newJob(3, 3, perIndex(1)))
 	c.step()
 	for range 4 {
@@ -318,7 +318,7 @@ func TestFailurePolicy(t *testing.T) {
 	}
 }
 
-func TestSuccessPolicyEndsEarly(t *testing.T) {
+func TestSuccessPolicyCompletesTheJobEarly(t *testing.T) {
 	c := newCluster(newJob(4, 4, indexed, func(j *batchv1.Job) {
 		j.Spec.SuccessPolicy = &batchv1.SuccessPolicy{Rules: []batchv1.SuccessPolicyRule{{SucceededIndexes: ptr("1-2"), SucceededCount: ptr(int32(1))}}}
 	}))
@@ -349,7 +349,7 @@ func TestSuspendAndDeadline(t *testing.T) {
 	expect(t, c, "active 0 succeeded 0 failed 2 Failed: DeadlineExceeded")
 }
 
-func TestAWorkQueueEndsWithItsFirstSuccess(t *testing.T) {
+func TestWorkQueueJobCompletesAfterFirstSuccess(t *testing.T) {
 	c := newCluster(newJob(3, 0, func(j *batchv1.Job) { j.Spec.Completions = nil }))
 	c.step()
 	c.finish(c.pods[0], v1.PodSucceeded, 0)
@@ -376,7 +376,7 @@ func TestIndexedPods(t *testing.T) {
 	}
 }
 
-func TestSuperfluousKeepsOnePodOfEachIndex(t *testing.T) {
+func TestSurplusPodsKeepsOnePodPerIndex(t *testing.T) {
 	j := newJob(3, 3, indexed)
 	pod := func(name string, index int) *v1.Pod {
 		p := newIndexedPod(j, index, nil)

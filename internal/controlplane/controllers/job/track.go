@@ -16,7 +16,7 @@ import (
 // maxUncounted limits the number of UIDs in status.uncountedTerminatedPods.
 const maxUncounted = 500
 
-// tracking describes which of a Job's pods have the tracking finalizer, and which of them are to lose it.
+// tracking records which of a Job's pods have the tracking finalizer, and from which pods to remove it.
 type tracking struct {
 	release []*v1.Pod // pods whose finalizer is removed after the status is written
 	held    map[types.UID]bool

@@ -1,8 +1,8 @@
 // Package loadbalancer assigns the nodes' addresses to Services of type LoadBalancer. The service proxy on each node
 // accepts connections to these addresses on the Service's ports.
 //
-// Services with a loadBalancerClass, or with addresses assigned by another controller, are ignored, so another
-// implementation such as MetalLB can take over some or all Services.
+// The controller ignores Services that set loadBalancerClass or got their addresses from another controller. This lets
+// another implementation, such as MetalLB, take over some or all Services.
 package loadbalancer
 
 import (

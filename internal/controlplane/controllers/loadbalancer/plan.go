@@ -120,8 +120,9 @@ func plan(s *v1.Service, managed []*v1.Service, nodes []*v1.Node, now metav1.Tim
 	return status, ""
 }
 
-// withdrawn returns the Service's status without assignedCondition. It is used after another controller has assigned
-// addresses, or after the Service has changed type (the API server then clears the addresses).
+// withdrawn returns the status for a Service that this controller no longer manages, which is the current status
+// without the controller's condition. The addresses are left alone: either another controller has assigned them, or the
+// Service has changed type and the API server clears them.
 func withdrawn(s *v1.Service) v1.ServiceStatus {
 	status := *s.Status.DeepCopy()
 	meta.RemoveStatusCondition(&status.Conditions, assignedCondition)

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/discovery"
 )
 
-func TestDeletableLeavesOutWhatCannotBe(t *testing.T) {
+func TestDeletableResources(t *testing.T) {
 	got := deletableResources([]*metav1.APIResourceList{{GroupVersion: "v1", APIResources: []metav1.APIResource{
 		{Name: "pods", Namespaced: true, Verbs: metav1.Verbs{"create", "delete", "list"}},
 		{Name: "pods/status", Namespaced: true, Verbs: metav1.Verbs{"get", "list", "delete"}},
@@ -25,7 +25,7 @@ func TestDeletableLeavesOutWhatCannotBe(t *testing.T) {
 	}
 }
 
-func TestConditionsSayWhatIsLeft(t *testing.T) {
+func TestConditionsReportRemainingContent(t *testing.T) {
 	pods := schema.GroupVersionResource{Version: "v1", Resource: "pods"}
 	metrics := schema.GroupVersion{Group: "external.metrics.k8s.io", Version: "v1beta1"}
 	got := conditions(content{
@@ -50,7 +50,7 @@ func TestConditionsSayWhatIsLeft(t *testing.T) {
 	}
 }
 
-func TestNamespaceIsEmptyOnlyForCertain(t *testing.T) {
+func TestNamespaceIsEmptyOnlyIfConfirmed(t *testing.T) {
 	for name, found := range map[string]content{
 		"an object is left":          {left: []remaining{{count: 0}, {count: 1}}},
 		"a resource was not deleted": {left: []remaining{{count: 0}}, failures: []string{"pods.: forbidden"}},
@@ -78,7 +78,7 @@ func TestLongDeletionsAreCheckedLessOften(t *testing.T) {
 	}
 }
 
-func TestPodsGoFirst(t *testing.T) {
+func TestPodsAreDeletedFirst(t *testing.T) {
 	maps, pods := schema.GroupVersionResource{Version: "v1", Resource: "configmaps"}, schema.GroupVersionResource{Version: "v1", Resource: "pods"}
 	ours := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "pods"}
 	got := stages([]schema.GroupVersionResource{maps, pods, ours})

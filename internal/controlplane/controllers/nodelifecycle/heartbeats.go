@@ -28,7 +28,7 @@ func (h *heartbeats) observeLease(_, current any) []string {
 	if lease, ok := current.(*coordinationv1.Lease); ok && lease.Namespace == v1.NamespaceNodeLease && lease.Spec.RenewTime != nil {
 		h.note(lease.Name, func(b *heartbeat) *time.Time { return &b.renewed }, lease.Spec.RenewTime.Time)
 	}
-	return nil // nodes are requeued when their grace period expires
+	return nil // nothing to queue: each node is rechecked when its heartbeat grace period expires
 }
 
 // lastSeen returns when the node last renewed its lease or updated its status. For a node not seen before, it returns

@@ -29,7 +29,7 @@ func intervalIn(zone, cluster health) (interval time.Duration, paused bool) {
 	switch {
 	case cluster.ready == 0 && cluster.notReady > 0:
 		return 0, true
-	case zone.ready == 0: // the whole zone is down, and other zones can take its pods
+	case zone.ready == 0: // the whole zone is down: evict at the normal rate, since other zones can take its pods
 		return evictionInterval, false
 	case zone.notReady >= unhealthyZoneNodes && 100*zone.notReady >= unhealthyZonePercent*size:
 		return secondaryEvictionInterval, size <= largeZoneSize
@@ -48,7 +48,7 @@ type zones struct {
 type zone struct {
 	health
 	lastEviction time.Time
-	lastNode     string // node most recently cleared for eviction; its retries are not rate-limited
+	lastNode     string // the last node whose eviction was allowed; retries for this node bypass the rate limit
 }
 
 func zoneOf(node *v1.Node) string {
@@ -87,9 +87,9 @@ func (z *zones) count(node *v1.Node, change int) {
 	z.byName[zoneOf(node)] = own
 }
 
-// mayEvict reports whether a not-ready node should have the NoExecute taint. While evictions are paused because of a
-// large outage, it returns false even for a node that has the taint: the first nodes time out a few seconds before the
-// rest, and may be tainted before the outage is recognized.
+// mayEvict reports whether a not-ready node should have the NoExecute taint. It returns false for all nodes while a
+// large outage pauses evictions. That includes nodes that are already tainted, because they may just have timed out a
+// few seconds before the outage was detected.
 func (z *zones) mayEvict(node *v1.Node, now time.Time) bool {
 	z.mu.Lock()
 	defer z.mu.Unlock()

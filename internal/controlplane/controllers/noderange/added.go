@@ -17,7 +17,8 @@ const (
 	AddedAnnotation = "proa.dev/added-pod-cidrs"
 )
 
-// Records returns the ServiceCIDR informer. An annotation on the default ServiceCIDR lists the added pod CIDRs.
+// Records returns the ServiceCIDR informer. It is used to watch for pod CIDRs that are added to the cluster, which are
+// stored in an annotation on the default ServiceCIDR.
 func Records(factory informer.Factory) cache.SharedIndexInformer {
 	return factory.Informer(networkingv1.SchemeGroupVersion.WithResource("servicecidrs"))
 }

@@ -44,9 +44,10 @@ type Config []Family
 
 // Family configures pod CIDR allocation for one IP family.
 type Family struct {
-	Cluster  netip.Prefix       // the cluster CIDR
-	Bits     func(pods int) int // returns the prefix length for a node's pod limit; 0 pods selects the default
-	Reserved netip.Prefix       // pod CIDR of the local node, reserved even if its Node does not exist
+	Cluster netip.Prefix // the cluster CIDR
+	// Bits returns the pod CIDR prefix length for a node with the given pod limit. Bits(0) returns the default length.
+	Bits     func(pods int) int
+	Reserved netip.Prefix // pod CIDR of the local node, reserved even if its Node does not exist
 	// Added returns this IP family's additional cluster CIDRs, as listed on the ServiceCIDR. It may be nil.
 	Added func(record *networkingv1.ServiceCIDR) []Family
 }
@@ -68,7 +69,7 @@ type controller struct {
 	last []netip.Prefix // one per IP family
 }
 
-// held records the pod CIDRs allocated to a node. Every node has an entry, because every node change is reconciled.
+// held records the pod CIDRs allocated to a node. The controller reconciles every node, and keeps one record for each.
 type held struct {
 	node   types.UID
 	texts  []string // the node's spec.podCIDRs

@@ -9,8 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// room is the headroom for a new node's pod CIDR, in prefix bits. When space permits, the CIDR is placed at the start
-// of a free block of four times the default size, so that it can grow later.
+// room is the number of prefix bits by which a new node's pod CIDR should be able to grow. For example, if the default
+// size is /24, the CIDR is placed at the start of a free /22 when there is one.
 const room = 2
 
 // newRange returns a free range for a node with the given number of pods, or a smaller range if none is large enough.
@@ -57,7 +57,8 @@ func nextRange(whole netip.Prefix, bits int, last netip.Prefix, taken []netip.Pr
 // span is an inclusive range of subnet indexes.
 type span struct{ first, last uint64 }
 
-// usedShares returns the index spans of the cluster CIDR's subnets that overlap a taken range, in ascending order.
+// usedShares divides the cluster CIDR into numbered subnets of the given prefix length. It returns the subnets that
+// overlap an allocated CIDR, as sorted ranges of subnet numbers.
 func usedShares(whole netip.Prefix, bits int, taken []netip.Prefix) []span {
 	used := make([]span, 0, len(taken))
 	for _, t := range taken {

@@ -11,7 +11,7 @@ import (
 
 var whole = netip.MustParsePrefix("10.42.0.0/16")
 
-func TestNextGoesRound(t *testing.T) {
+func TestNextRangeWrapsAround(t *testing.T) {
 	taken := []netip.Prefix{netip.MustParsePrefix("10.42.0.0/24"), netip.MustParsePrefix("10.42.2.0/24")}
 	for _, c := range []struct{ last, want string }{
 		{"", "10.42.1.0/24"}, {"10.42.1.0/24", "10.42.3.0/24"}, {"10.42.255.0/24", "10.42.1.0/24"},

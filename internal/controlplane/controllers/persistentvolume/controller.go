@@ -48,8 +48,8 @@ type controller struct {
 	latestVolumes reconcile.LastWritten[*v1.PersistentVolume]
 }
 
-// New returns a controller that watches claims, volumes, storage classes and the pods that wait for claims. It has
-// only one worker: two could choose the same volume for two claims.
+// New returns a controller that watches claims, volumes, storage classes and the pods that wait for claims. It runs a
+// single worker, because concurrent workers could choose the same volume for different claims.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
 	c := &controller{
 		client: client, recorder: recorder, claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(),

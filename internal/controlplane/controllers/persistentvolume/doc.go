@@ -8,8 +8,10 @@
 //	volume:  Available ──claimRef──▶ Bound ──claim deleted──▶ Released ──Delete──▶ (deleted by its provisioner)
 //	claim:   Pending ──volumeName, bind-completed──▶ Bound ──volume deleted──▶ Lost
 //
-// claim.go and volume.go have no side effects: they compute the desired state of both objects (outcome). bind.go edits
-// copies of the objects. controller.go reads and writes. If no volume matches a claim, an annotation triggers the
-// provisioner of its class. If the class waits for the first consumer, the scheduler chooses a volume and writes its
-// claimRef, or the claim's selected node.
+// If no volume matches a claim, the controller annotates the claim to request dynamic provisioning. With
+// WaitForFirstConsumer binding, the scheduler acts first: it either sets the claimRef of a volume or records the
+// selected node on the claim.
+//
+// claim.go and volume.go compute the desired state of claims and volumes, without side effects. bind.go edits copies of
+// the objects, and controller.go makes the API calls.
 package persistentvolume

@@ -96,7 +96,7 @@ func (c *lagging) decide(t *rapid.T, s *server, key string, ofVolume bool) outco
 
 // For any order of events, outdated caches and crashes: no volume is bound to two claims or taken from its claim,
 // and in the end no claim is pending while a suitable volume is free.
-func TestABindingIsForLifeAndOneToOne(t *testing.T) {
+func TestBindingIsPermanentAndOneToOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := &server{claims: map[string]*v1.PersistentVolumeClaim{}, volumes: map[string]*v1.PersistentVolume{}}
 		c := &lagging{claims: map[string]*v1.PersistentVolumeClaim{}, volumes: map[string]*v1.PersistentVolume{}}

@@ -15,8 +15,8 @@ const MaxBurst = 500
 // burstBytes limits the encoded size of the pods that one reconciliation creates.
 const burstBytes = 4 << 20
 
-// Burst returns how many pods of the given encoded size one reconciliation may create. Their watch events trigger the
-// next reconciliation.
+// Burst returns how many pods of the given encoded size one reconciliation may create. The rest are created by later
+// reconciliations, which the watch events for the new pods trigger.
 func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), MaxBurst) }
 
 // backlog limits how many non-running pods one owner may have. Node capacity bounds running pods, but nothing else
@@ -24,17 +24,17 @@ func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), M
 // still gets all its pods, as fast as they start.
 type backlog struct {
 	pending      int
-	pendingBytes int // encoded size of the pending pods
+	pendingBytes int // maximum total size of the pending pods, in encoded bytes
 	failed       int // maximum number of failed pods; if 0, only the pod garbage collector limits them
 	cause        string
 }
 
-// minPending is the number of pending pods that an owner may always have.
+// minPending is the lower bound of the limit on a workload's pending pods.
 const minPending = 5
 
-// pressureShare is the heap usage, as a percentage of the server's limit, above which the limits on a workload's
-// pending and failed pods are tightened. It is below the threshold at which the API server rejects watches
-// (memory.Short), so that pending pods stop accumulating first.
+// pressureShare is a heap usage threshold, in percent of the server's memory limit. Above it, workloads are allowed
+// fewer pending and failed pods. It is set low enough that pod creation is throttled before the API server starts to
+// reject watches (see memory.Short).
 const pressureShare = 50
 
 var (

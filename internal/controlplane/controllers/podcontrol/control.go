@@ -35,7 +35,7 @@ type Control struct {
 	recorder record.EventRecorder
 	pods     Controlled[*v1.Pod]
 	recent   *reconcile.RecentWrites[*v1.Pod]
-	rejected *utilcache.LRUExpireCache // UIDs of owners whose namespace is terminating
+	rejected *utilcache.LRUExpireCache // UIDs of owners whose pod creation recently failed with NamespaceTerminating
 }
 
 // A terminating namespace's pods are deleted before their owners, and the owners would keep trying to recreate them. A

@@ -34,8 +34,8 @@ func NewControlled[T metav1.Object](objects cache.SharedIndexInformer) (Controll
 // By returns the objects that an owner controls.
 func (c Controlled[T]) By(owner types.UID) []T { return c.find(string(owner)) }
 
-// ByOrNone returns the objects that an owner controls, plus the orphans in its namespace. An object that is adopted
-// concurrently is always included; otherwise the owner would create a duplicate.
+// ByOrNone returns the objects that an owner controls, plus the objects in its namespace that have no controller. It
+// never misses an object that is adopted during the call, which would make the owner create a duplicate.
 func (c Controlled[T]) ByOrNone(owner metav1.Object) []T {
 	orphans := c.find(orphansOf(owner.GetNamespace())) // read first, because adoption moves objects from orphans to owned
 	own := c.By(owner.GetUID())

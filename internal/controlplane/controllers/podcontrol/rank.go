@@ -52,7 +52,7 @@ func phaseOrder(p *v1.Pod) int {
 func deletionCost(p *v1.Pod) int32 {
 	value := p.Annotations[v1.PodDeletionCost]
 	if strings.HasPrefix(value, "+") || len(value) > 1 && value[0] == '0' {
-		return 0 // the API accepts only the canonical form
+		return 0 // ignore values such as "+1" or "01", which API validation rejects
 	}
 	cost, err := strconv.ParseInt(value, 10, 32)
 	if err != nil {

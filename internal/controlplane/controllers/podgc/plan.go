@@ -19,7 +19,7 @@ type removal struct {
 	pod *v1.Pod
 	// markFailed sets the phase to Failed first, because no node agent will report how the pod ended.
 	markFailed bool
-	message    string // message of the DisruptionTarget condition; "" keeps the pod's condition
+	message    string // message for the pod's DisruptionTarget condition, which is left unchanged if this is empty
 }
 
 // plan returns the pods to delete. missing[name] is when a node was first found not to exist; nodeNamed returns nil for

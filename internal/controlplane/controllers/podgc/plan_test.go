@@ -41,7 +41,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestPlanRemovesTheOldestOfTooManyEndedPods(t *testing.T) {
+func TestPlanRemovesOldestTerminatedPodsAboveThreshold(t *testing.T) {
 	var pods []*v1.Pod
 	for i := range maxTerminated + 2 {
 		p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i), CreationTimestamp: metav1.Unix(int64(maxTerminated-i), 0)}}

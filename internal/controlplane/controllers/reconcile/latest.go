@@ -25,7 +25,7 @@ func (l *LastWritten[T]) Store(object T) {
 	l.written[object.GetUID()] = object
 }
 
-// Written takes the results of a write, stores the object if the write succeeded, and returns err.
+// Written stores object if err is nil, and returns err. It is meant to wrap a client call such as UpdateStatus.
 func (l *LastWritten[T]) Written(object T, err error) error {
 	if err == nil {
 		l.Store(object)

@@ -88,7 +88,8 @@ func (r *RecentWrites[T]) overlay(w *writes[T], at string, cached []T) []T {
 	}
 	for uid, o := range w.created {
 		if older, err := resourceversion.CompareResourceVersion(at, o.GetResourceVersion()); err != nil || older >= 0 {
-			delete(w.created, uid) // the cache is past the creation but lacks the object, so it was deleted
+			// Forget the object: the cache is recent enough to contain it but does not, so it must have been deleted.
+			delete(w.created, uid)
 			continue
 		}
 		if w.deleted[uid] {

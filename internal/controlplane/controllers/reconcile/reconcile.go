@@ -89,8 +89,8 @@ func (l *Loop) Add(key string) { l.queue.Add(key) }
 // AddAfter queues a key after a delay.
 func (l *Loop) AddAfter(key string, d time.Duration) { l.queue.AddAfter(key, d) }
 
-// If reconciling a key examines n >= largeSize objects, its events are delayed by n*delayPerObject so that they are
-// batched. At most maxSizes such keys are tracked.
+// These constants control event batching. If reconciling a key examines at least largeSize objects, events for that key
+// are delayed by delayPerObject for each object. At most maxSizes such keys are tracked.
 const (
 	largeSize      = 50
 	delayPerObject = 100 * time.Microsecond

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestAFailureIsTriedAgainAndRunEndsCleanly(t *testing.T) {
+func TestFailureIsRetriedAndRunStopsCleanly(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	calls := 0

@@ -56,7 +56,7 @@ func (a *api) Get(namespace, name string) (replicas.Set, error) {
 	rs = a.Newest(rs)
 	selector, err := metav1.LabelSelectorAsSelector(rs.Spec.Selector)
 	if err != nil {
-		selector = labels.Nothing() // the API server rejects invalid selectors
+		selector = labels.Nothing() // cannot happen: the API server has validated the selector
 	}
 	s := replicas.Set{
 		Object: rs, Replicas: 1, MinReadySeconds: rs.Spec.MinReadySeconds, Selector: selector, Template: &rs.Spec.Template,

@@ -103,7 +103,7 @@ func isDone(p *v1.Pod) bool {
 	return p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed || p.DeletionTimestamp != nil && p.Spec.NodeName == ""
 }
 
-// podsOf returns the keys of the pods that name a template.
+// podsOf returns the keys of the pods that need a claim from the given ResourceClaimTemplate.
 func (c *podController) podsOf(o any) (keys []string) {
 	template := o.(*resourceapi.ResourceClaimTemplate)
 	all, err := c.pods.Pods(template.Namespace).List(labels.Everything())

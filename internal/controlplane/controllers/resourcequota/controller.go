@@ -1,6 +1,6 @@
-// Package resourcequota updates the status of ResourceQuotas. Admission adds new objects to the usage and rejects those
-// that would exceed the quota. This controller recalculates the usage when objects are deleted or shrink, and after
-// admission has charged an object that may never have been stored, for example because its name was taken.
+// Package resourcequota updates the status of ResourceQuotas. The admission plugin enforces the quotas and adds each
+// new object to status.used. This controller recalculates status.used when objects are deleted or use fewer resources.
+// It also recalculates after each increase, because an admitted request can still fail, for example with AlreadyExists.
 package resourcequota
 
 import (
@@ -108,8 +108,8 @@ func New(config Config) (*reconcile.Loop, error) {
 	return c.loop, errors.Join(failed...)
 }
 
-// atOnce wraps an event handler so that the quotas it returns are recalculated immediately, without waiting for newly
-// admitted objects to reach the informer caches.
+// atOnce wraps an event handler, and marks the quotas that the handler returns for immediate recalculation. This skips
+// the usual wait for new objects to reach the informer caches.
 func (c *controller) atOnce(keys func(old, current any) []string) func(old, current any) []string {
 	return func(old, current any) []string { return c.ask(keys(old, current)) }
 }
@@ -132,8 +132,8 @@ func (c *controller) limitsChanged(old, current any) []string {
 	return changed
 }
 
-// usageRose requeues a quota whose usage admission has increased, after a delay that lets the admitted object reach the
-// informer caches.
+// usageRose requeues a quota when the admission plugin increases its status.used. The requeue is delayed so that the
+// newly admitted object can reach the informer caches first.
 func (c *controller) usageRose(old, current any) []string {
 	q, exists := current.(*v1.ResourceQuota)
 	before, existed := old.(*v1.ResourceQuota)
@@ -197,7 +197,8 @@ func decreased[T metav1.Object](c *controller, count func(T) v1.ResourceList) fu
 		if !had {
 			return nil
 		}
-		quotas := c.quotasOf(before) // fast path: most namespaces have no quota, so usage need not be computed
+		// Look up the quotas first, to avoid computing usage in the common case that the namespace has none.
+		quotas := c.quotasOf(before)
 		now, has := current.(T)
 		if len(quotas) == 0 || has && !isLower(count(before), count(now)) && before.GetDeletionTimestamp().Equal(now.GetDeletionTimestamp()) {
 			return nil

@@ -8,8 +8,8 @@ import (
 
 // quotaChanged returns the key of a quota that is new or whose limits have changed.
 //
-// It ignores changes to status.used, which admission writes before the object is stored. Recalculating at that moment
-// would miss the object and allow the quota to be exceeded.
+// quotaChanged ignores changes to status.used. The admission plugin increases that field before the new object is
+// stored, so an immediate recalculation would miss the object and allow the quota to be exceeded.
 func quotaChanged(old, current any) []string {
 	q, ok := current.(*v1.ResourceQuota)
 	if !ok || old != nil && equality.Semantic.DeepEqual(q.Spec.Hard, q.Status.Hard) && len(q.Status.Used) == len(q.Spec.Hard) {

@@ -17,7 +17,7 @@ func amounts(pairs ...string) v1.ResourceList {
 }
 
 // Usage that admission has written triggers no recalculation, because the object it counted is in no cache yet.
-func TestOnlyNewLimitsAskForASum(t *testing.T) {
+func TestOnlyNewLimitsTriggerRecalculation(t *testing.T) {
 	for name, c := range map[string]struct {
 		hard, shown, used v1.ResourceList
 		want              bool
@@ -41,7 +41,7 @@ func TestOnlyNewLimitsAskForASum(t *testing.T) {
 	}
 }
 
-func TestLower(t *testing.T) {
+func TestIsLower(t *testing.T) {
 	for _, c := range []struct {
 		before, now v1.ResourceList
 		want        bool

@@ -16,7 +16,7 @@ func template(image string) *v1.PodTemplateSpec {
 	return &v1.PodTemplateSpec{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: image}}}}
 }
 
-func TestDataBringsATemplateBack(t *testing.T) {
+func TestTemplateRoundTrip(t *testing.T) {
 	data, err := Data(template("v1"))
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestFindAndSurplus(t *testing.T) {
 	}
 }
 
-func TestBuildTellsCollisionsApart(t *testing.T) {
+func TestCollisionCountChangesRevisionName(t *testing.T) {
 	owner := &metav1.ObjectMeta{Name: strings.Repeat("o", 250), Namespace: "ns", UID: "u"}
 	kind := schema.GroupVersionKind{Group: "apps", Version: "v1", Kind: "DaemonSet"}
 	one := int32(1)

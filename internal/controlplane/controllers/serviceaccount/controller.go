@@ -15,7 +15,7 @@ import (
 
 const name = "default"
 
-// New returns a controller that watches namespaces and service accounts. It recreates the account if it is deleted.
+// New returns a controller that creates the "default" ServiceAccount in each namespace, and recreates it if deleted.
 func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	namespaces, accounts := informer.Namespaces(factory).Lister(), informer.ServiceAccounts(factory).Lister()
 	loop := reconcile.New("serviceaccount", 1, func(ctx context.Context, key string) error {

@@ -71,8 +71,8 @@ func (c *controller) updateClaimOwners(ctx context.Context, set *appsv1.Stateful
 	return nil
 }
 
-// hasStaleClaims reports whether a claim of a pod still belongs to an earlier pod of the same name, and will be
-// deleted with it.
+// hasStaleClaims reports whether any of the pod's PersistentVolumeClaims is still owned by a previous pod of the same
+// name. Such a claim is about to be garbage-collected.
 func (c *controller) hasStaleClaims(set *appsv1.StatefulSet, p *v1.Pod) bool {
 	if _, withPod := retention(set); !withPod {
 		return false

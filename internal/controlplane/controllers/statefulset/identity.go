@@ -117,8 +117,8 @@ func refersTo(r metav1.OwnerReference, kind, name string) bool {
 	return r.Kind == kind && r.Name == name
 }
 
-// isStale reports whether a claim belongs to an earlier StatefulSet or pod of the same name, and will be deleted
-// with it.
+// isStale reports whether a claim is owned by a previous StatefulSet or pod, which has the given owner's name but a
+// different UID. Such a claim is about to be garbage-collected.
 func isStale(claim *v1.PersistentVolumeClaim, kind string, owner metav1.Object) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(r metav1.OwnerReference) bool {
 		return refersTo(r, kind, owner.GetName()) && r.UID != owner.GetUID()

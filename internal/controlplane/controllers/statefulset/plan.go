@@ -25,7 +25,8 @@ type snapshot struct {
 	pods            []*v1.Pod // controlled by the StatefulSet
 	current, update version
 	now             time.Time
-	staleClaims     func(p *v1.Pod) bool // reports whether claims of an earlier pod of that name are being deleted
+	// staleClaims reports whether p's claims are still owned by a previous pod of the same name, and await deletion.
+	staleClaims func(p *v1.Pod) bool
 }
 
 // step lists the actions to take in one reconciliation of a StatefulSet.
@@ -240,8 +241,8 @@ func (w *planner) remove(p *v1.Pod) {
 	}
 }
 
-// scaleDown deletes a surplus pod. With OrderedReady, an unhealthy pod is deleted only if it is the unhealthy surplus
-// pod with the lowest ordinal.
+// scaleDown deletes the surplus pod p. With OrderedReady, it skips an unhealthy p unless p is also the second argument,
+// which is the unhealthy surplus pod with the lowest ordinal.
 func (w *planner) scaleDown(p, unhealthy *v1.Pod) (ok bool) {
 	if p.DeletionTimestamp != nil {
 		return false
@@ -283,8 +284,8 @@ func (w *planner) rollingUpdate() {
 		}
 	}
 	from, _ := slices.BinarySearch(w.indexes, w.partition())
-	// Replace outdated pods that are already unavailable regardless of maxUnavailable: that does not reduce
-	// availability.
+	// Replace outdated pods that are already unavailable. Deleting them cannot reduce availability, so maxUnavailable
+	// does not apply.
 	if w.parallel() {
 		for _, i := range slices.Backward(w.indexes[from:]) {
 			if p := w.replicas[i]; w.old(p) && !w.available(p) {

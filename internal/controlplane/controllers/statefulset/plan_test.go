@@ -224,7 +224,7 @@ func TestAnUpdateReplacesWhatNeverRan(t *testing.T) {
 	}
 }
 
-func TestOnDeleteWaitsForThePodToGo(t *testing.T) {
+func TestOnDeleteWaitsForPodDeletion(t *testing.T) {
 	c := newCluster(set(2, func(s *appsv1.StatefulSet) {
 		s.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}
 	}))
@@ -241,7 +241,7 @@ func TestOnDeleteWaitsForThePodToGo(t *testing.T) {
 	}
 }
 
-func TestParallelSetsDoAllAtOnce(t *testing.T) {
+func TestParallelPodManagement(t *testing.T) {
 	c := newCluster(set(3, parallel))
 	if s := c.step(); len(s.create) != 3 {
 		t.Fatalf("makes %d", len(s.create))
@@ -259,7 +259,7 @@ func TestParallelSetsDoAllAtOnce(t *testing.T) {
 	}
 }
 
-func TestEndedPodsAreMadeAgain(t *testing.T) {
+func TestTerminatedPodsAreRecreated(t *testing.T) {
 	c := newCluster(set(1))
 	c.settle()
 	c.pods[0].Status.Phase = v1.PodFailed

@@ -60,7 +60,7 @@ func TestPendingTimeDoesNotCount(t *testing.T) {
 	}
 }
 
-func TestOnlyNoExecuteBanishes(t *testing.T) {
+func TestOnlyNoExecuteEvicts(t *testing.T) {
 	node := &v1.Node{Spec: v1.NodeSpec{Taints: []v1.Taint{{Key: "a", Effect: v1.TaintEffectNoSchedule}, {Key: "b", Effect: v1.TaintEffectNoExecute}}}}
 	if got := noExecuteTaints(node); len(got) != 1 || got[0].Key != "b" {
 		t.Errorf("%v", got)

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestLeft(t *testing.T) {
+func TestRemainingTTL(t *testing.T) {
 	end := time.Unix(1_800_000_000, 0)
 	ttl := int32(30)
 	j := &batchv1.Job{Spec: batchv1.JobSpec{TTLSecondsAfterFinished: &ttl}}

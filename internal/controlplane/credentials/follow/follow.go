@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// interval is the delay before a sync that returned true is repeated, and before a failed watch is restarted.
+// interval is the delay before retrying the sync callback or restarting a failed watch.
 const interval = time.Second
 
 // Prefix calls sync initially and whenever a key with the prefix changes. If sync returns true, Prefix calls it again

@@ -18,7 +18,8 @@ const caAnnotation = "proa.dev/ca-hash"
 
 const (
 	nodeRetry = 5 * time.Second
-	// nodeResync is how often caAnnotation is rewritten during the Signing stage, in case a restore has removed it.
+	// nodeResync is how often a node rewrites its CA hash annotation during the Signing stage of a key rotation, in
+	// case an etcd restore has removed the annotation.
 	nodeResync = time.Minute
 	// nodeTimeout bounds one attempt.
 	nodeTimeout = 2 * time.Minute

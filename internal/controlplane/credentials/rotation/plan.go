@@ -10,7 +10,7 @@ import (
 type Request string
 
 const (
-	// Continue only completes the steps that need no operator decision.
+	// Continue advances a key rotation that is in progress. It never starts a rotation or retires the old keys.
 	Continue Request = "continue"
 	// Rotate begins a rotation, unless one is in progress.
 	Rotate Request = "rotate"

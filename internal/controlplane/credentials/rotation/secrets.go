@@ -46,8 +46,8 @@ func isTransient(err error) bool {
 	return err != nil && !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err)
 }
 
-// updateTokenSecret sets the CAs in a token Secret, and removes a token of a retired key, so that the token controller
-// issues a new one. It reports whether it changed the Secret.
+// updateTokenSecret updates the CA bundle in a service account token Secret, and reports whether the Secret changed. If
+// the token was signed by a retired key, it also removes the token, so that the token controller issues a new one.
 func updateTokenSecret(s *v1.Secret, k pki.Keyring) bool {
 	token, cas := s.Data[v1.ServiceAccountTokenKey], k.Trust().CAs
 	retired := slices.Contains(k.RetiredTokenKeys, keyID(string(token)))
@@ -61,8 +61,8 @@ func updateTokenSecret(s *v1.Secret, k pki.Keyring) bool {
 	return true
 }
 
-// deleteJoinTokens revokes the join tokens that were created before the keys changed. Their join commands pin the old CA,
-// and server tokens give access to the old keys.
+// deleteJoinTokens revokes the join tokens that were created before the signing keys changed. The `proa join` commands
+// printed for them contain the old CA's hash, and a token for joining as a server can download the old keys.
 func deleteJoinTokens(ctx context.Context, client kubernetes.Interface, switched time.Time) error {
 	secrets, err := listSecrets(ctx, client, v1.SecretTypeBootstrapToken)
 	if err != nil {

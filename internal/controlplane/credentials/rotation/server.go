@@ -50,7 +50,7 @@ type Server struct {
 	Etcd   *clientv3.Client
 	Client kubernetes.Interface
 	Keys   Keys
-	// Apply passes the certificates of Keys to the API server and to kubeconfig files.
+	// Apply loads the current certificates into the API server and rewrites the kubeconfig files.
 	Apply func(context.Context) error
 	// Servers returns the names of the live servers.
 	Servers     func() []string

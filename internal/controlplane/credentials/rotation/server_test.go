@@ -137,7 +137,7 @@ func TestTokenSecretsKeepTheirTokenUntilItsKeyIsRetired(t *testing.T) {
 	}
 }
 
-func TestUsesOfOldKeysCountUntilThePodMovesOnOrTimePasses(t *testing.T) {
+func TestOldKeyUseIsReportedUntilPodSwitchesOrEntryExpires(t *testing.T) {
 	all := epochs(t)
 	var u Uses
 	u.watch(all[2])

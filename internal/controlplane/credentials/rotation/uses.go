@@ -23,10 +23,11 @@ const (
 	maxUses = 200
 )
 
-// Uses records the clients that authenticate with the old keys during the Signing stage. This finds credentials that are
-// not tracked elsewhere: certificates from CertificateSigningRequests and older releases, and tokens cached by clients.
+// Uses records which clients still authenticate with the old keys after a key rotation has switched to new ones. This
+// reveals credentials that the cluster has no record of: certificates issued through CertificateSigningRequests or by
+// older releases, and tokens cached by clients.
 type Uses struct {
-	old atomic.Pointer[oldKeys] // nil outside the Signing stage
+	old atomic.Pointer[oldKeys] // the keys being rotated out; nil unless a key rotation is in its Signing stage
 
 	mu   sync.Mutex
 	last map[string]time.Time // by client
@@ -48,8 +49,8 @@ func (u *Uses) watch(k pki.Keyring) {
 	u.old.Store(&oldKeys{ca: k.Other.CA.Certificate().SubjectKeyId, token: k.Other.CA.TokenKeyID()})
 }
 
-// Record tracks whether the client of an authenticated request still uses the old keys. cert is nil, or token empty, if
-// the request has none.
+// Record notes whether an authenticated request used a certificate or token signed by the old keys. Pass a nil cert or
+// an empty token if the request did not present one.
 func (u *Uses) Record(who user.Info, cert *x509.Certificate, token string) {
 	old := u.old.Load()
 	if old == nil || slices.Contains(who.GetGroups(), user.NodesGroup) { // nodes report their own progress
@@ -67,8 +68,8 @@ func (u *Uses) Record(who user.Info, cert *x509.Certificate, token string) {
 	case isOld && (known || len(u.last) < maxUses):
 		u.last[name] = time.Now()
 	case !isOld && len(pod) > 0:
-		// A pod that uses the new keys has switched. Other entries must expire, because several clients may share a user
-		// name.
+		// The pod now uses the new keys, so stop reporting it. This is safe only for pods: other clients may share a
+		// user name, so their entries are left to expire.
 		delete(u.last, name)
 	}
 }

@@ -1,8 +1,9 @@
 // Package users manages the revocable credentials of users (docs/adr/0012-revocation-and-rotation.md).
 //
-// A credential is a record, and a client certificate that has only the record's ID. The records are in etcd, where the API
-// server reads them for each request, and every server keeps a copy in a file. Commands change the file, and the
-// Registry merges the two. A merge never undoes a revocation, so neither does a restore of etcd.
+// A credential consists of a record with the user and groups, and a client certificate that holds only the record's ID.
+// The API server looks up the record in etcd on each request. Every server also keeps the records in a local file,
+// which CLI commands edit and the Registry merges with etcd. Revocations always win in a merge, so they survive an etcd
+// restore.
 //
 //	command ─▶ File ◀─ Registry.Sync ─▶ etcd ─▶ Registry.Resolve ─▶ user and groups
 package users
@@ -19,8 +20,8 @@ type Credential struct {
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked,omitempty"`
-	// Server is the node that issued the credential. Kubeconfig is the file on that node in which the certificate is
-	// renewed, or "" if the kubeconfig was printed instead.
+	// Server is the name of the node that issued the credential. Kubeconfig is the path of the kubeconfig on that node
+	// that receives renewed certificates. The path is empty if the kubeconfig was printed rather than saved.
 	Server     string `json:"server"`
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 	// CA is the hash of the CA that signed the latest certificate.
@@ -31,7 +32,8 @@ type Credential struct {
 // Active reports whether the credential is neither revoked nor expired.
 func (c Credential) Active(now time.Time) bool { return !c.Revoked && now.Before(c.Expires) }
 
-// retention is how long the record of an expired credential is kept, in case the clock is ahead.
+// retention is how long a credential's record is kept after it expires. The margin prevents a server with a fast clock
+// from deleting credentials that are still valid.
 const retention = 30 * 24 * time.Hour
 
 // obsolete reports whether the record can be deleted. A revoked credential that belongs to a kubeconfig file is kept
@@ -40,7 +42,8 @@ func (c Credential) obsolete(now time.Time) bool {
 	return (!c.Revoked || c.Kubeconfig == "") && now.After(c.Expires.Add(retention))
 }
 
-// supersedes reports whether c has a change that other, a copy of the same credential, lacks.
+// supersedes reports whether c is the newer of two versions of the same credential. A revoked version always wins;
+// otherwise the version with more renewals does.
 func (c Credential) supersedes(other Credential) bool {
 	if c.Revoked != other.Revoked {
 		return c.Revoked

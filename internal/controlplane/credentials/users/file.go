@@ -31,15 +31,16 @@ type Request struct {
 	Groups []string
 	TTL    time.Duration
 	Server string // name of this node
-	// Kubeconfig, if set, is the file that gets the certificate. Its existing credential is renewed unless revoked.
+	// Kubeconfig is the optional path of the kubeconfig that will hold the certificate. If that file already has an
+	// unrevoked credential, the request renews it instead of creating a new one.
 	Kubeconfig string
-	// Unattended marks an automatic renewal. If the Kubeconfig file's credential is revoked, such a request fails
-	// instead of issuing a new credential.
+	// Unattended is true for automatic renewals. If the credential to renew has been revoked, an unattended request
+	// fails with ErrRevoked instead of issuing a new credential.
 	Unattended bool
 }
 
 // ErrRevoked is returned by the automatic renewal of a kubeconfig file whose credential is revoked.
-var ErrRevoked = errors.New("its credential is revoked; `proa up` issues a new one")
+var ErrRevoked = errors.New("the credential is revoked; `proa up` issues a new one")
 
 // renewalSlack avoids frequent writes: a renewal extends a credential only if its expiry would move by more than this.
 const renewalSlack = 30 * 24 * time.Hour
@@ -91,7 +92,8 @@ func (f File) Issue(r Request, now time.Time) (cert, key []byte, err error) {
 func (r Request) credential(all map[string]Credential, now time.Time) (Credential, error) {
 	revoked := false
 	for _, c := range sorted(all) {
-		// Revoked credentials match regardless of the server name, because a restore can rename the server.
+		// Skip credentials that belong to another kubeconfig file or server. For revoked credentials, compare only the
+		// file, because restoring a backup can change the server's name.
 		if r.Kubeconfig == "" || c.Kubeconfig != r.Kubeconfig || c.Server != r.Server && !c.Revoked {
 			continue
 		}

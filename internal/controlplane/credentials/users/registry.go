@@ -111,8 +111,8 @@ func (r *Registry) put(ctx context.Context, all []Credential, revisions map[stri
 	return true, nil
 }
 
-// Prune deletes the records of credentials that expired long ago. Run does not prune, because a server whose clock is
-// ahead would keep deleting records that the other servers keep restoring.
+// Prune deletes the records of long-expired credentials from etcd. It is deliberately not part of the sync loop: a
+// server with a fast clock would delete records, the other servers would write them back, and so on forever.
 func (r *Registry) Prune(ctx context.Context) error {
 	shared, _, err := r.list(ctx)
 	for id, c := range shared {

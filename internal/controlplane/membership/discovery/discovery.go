@@ -42,7 +42,8 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 	addrsOf := func(node any) []string {
 		n, ok := node.(*v1.Node)
 		if !ok {
-			// A tombstone may be for a control plane node, so return a placeholder that passes the event filter.
+			// This is a DeletedFinalStateUnknown tombstone, possibly of a server's Node. Return a dummy address,
+			// because the event filter drops objects without addresses.
 			return []string{""}
 		}
 		return ServerAddrs([]*v1.Node{n}, port)
@@ -96,8 +97,8 @@ func ServerAddrs(nodes []*v1.Node, port string) (addrs []string) {
 	return addrs
 }
 
-// LocalAddress returns the address from which this host reaches the other servers. It
-// is invalid if there are none.
+// LocalAddress returns the source address that this host uses to reach the other servers. It returns the zero Addr if
+// there are no other servers.
 func LocalAddress(ctx context.Context, self string, registry *servers.Registry, shared informer.Factory) netip.Addr {
 	alive, _ := registry.Servers()
 	for _, other := range alive {

@@ -22,11 +22,11 @@ type Periods struct{ Duration, Deadline, Retry time.Duration }
 func (p Periods) term() time.Duration { return max(p.Duration, p.Deadline+time.Second) }
 
 var (
-	// Alone is the timing for a single server. Nothing competes for its Lease, so an API that is slow for minutes is no
-	// reason to stop the component. Renewals are infrequent because each is a disk write.
+	// Alone is the leader election timing for a single-server cluster. No other server can take over, so the leader
+	// keeps running even if renewals fail for minutes. Renewals are infrequent because each one is a disk write.
 	Alone = Periods{30 * time.Second, 10 * time.Minute, 10 * time.Second}
-	// Several is the timing for a highly available cluster. Failover takes at most Duration + 2.4 × Retry after the
-	// leader is killed.
+	// Several is the leader election timing for a highly available cluster. If the leader is killed, failover takes at
+	// most 4.2 s (Duration + 2.4 × Retry).
 	Several = Periods{3 * time.Second, 2 * time.Second, 500 * time.Millisecond}
 )
 
@@ -107,9 +107,9 @@ func (c Config) term(ctx context.Context) error {
 	return nil
 }
 
-// leaseLock ends leadership as soon as another server could hold the Lease, because client-go's elector is slow to notice
-// that the process was paused. It also records whether the Lease was ever acquired, so that the caller knows whether to
-// wait for Lead's goroutine.
+// leaseLock wraps a resource lock to end leadership as soon as the Lease may have expired. On its own, client-go's
+// elector is slow to step down after the process has been paused. leaseLock also records whether the Lease was ever
+// acquired, in which case the caller must wait for the Config.Lead callback to return.
 type leaseLock struct {
 	resourcelock.Interface
 	duration time.Duration // Lease duration advertised to the other servers

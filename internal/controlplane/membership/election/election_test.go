@@ -50,7 +50,7 @@ func always(p Periods) func() (Periods, <-chan struct{}) {
 	return func() (Periods, <-chan struct{}) { return p, nil }
 }
 
-func TestACleanStopHandsOverAtOnce(t *testing.T) {
+func TestGracefulStopHandsOverImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset()
 		ctx, stop := context.WithCancel(t.Context())
@@ -123,7 +123,7 @@ func TestChangedPeriodsBeginANewTerm(t *testing.T) {
 }
 
 // A server that was paused, or whose API does not answer, must not lead when others may.
-func TestATermEndsWithTheLease(t *testing.T) {
+func TestLeaderStopsWhenLeaseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := time.Time{}
 		lock := newLeaseLock(&resourcelock.LeaseLock{
@@ -160,7 +160,7 @@ func TestATermEndsWithTheLease(t *testing.T) {
 }
 
 // The only server leads on while the API does not answer: no other server could take over.
-func TestTheOnlyServerNeedsNoQuickAPI(t *testing.T) {
+func TestSingleServerToleratesSlowAPI(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset()
 		var slow atomic.Bool

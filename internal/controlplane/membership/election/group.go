@@ -19,12 +19,13 @@ type Group struct {
 	Servers func() (int, <-chan struct{})
 	Log     *slog.Logger
 
-	hadOthers atomic.Bool  // whether there has ever been another server
+	hadOthers atomic.Bool  // whether more than one live server has ever been observed
 	creating  sync.Mutex   // held while an elected component adds indexers to the informers
-	running   sync.RWMutex // read-locked by each election while it may use the API
+	running   sync.RWMutex // each running election holds a read lock, so that shutdown can wait for all of them
 }
 
-// StartFunc creates a component for one term of leadership and starts it in the group.
+// StartFunc creates a leader-elected component and starts its goroutines in the errgroup. It is called each time this
+// server becomes the leader, with a context that is cancelled when leadership ends.
 type StartFunc func(term context.Context, shared informer.Factory, parts *errgroup.Group) error
 
 // periods returns the lease timing. Once there have been several servers the high availability timing applies, even
@@ -62,8 +63,8 @@ func (g *Group) Run(ctx context.Context, client kubernetes.Interface, informers 
 	})
 }
 
-// UntilReleased returns a context that is cancelled after ctx, once all elections have released their
-// Leases. The API server must run until then.
+// UntilReleased returns a context that is cancelled once ctx is done and all elections have released their Leases. Run
+// the API server with this context, because releasing a Lease requires the API.
 func (g *Group) UntilReleased(ctx context.Context) context.Context {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {

@@ -29,8 +29,8 @@ type Applicant struct {
 }
 
 const (
-	// podCIDRTimeout limits the wait for the node's pod CIDR, which the server allocates;
-	// the pause between requests grows to podCIDRInterval.
+	// podCIDRTimeout limits the wait for the server to allocate the node's pod CIDR. podCIDRInterval is the maximum
+	// polling interval during that wait.
 	podCIDRTimeout  = time.Minute
 	podCIDRInterval = 50 * time.Millisecond
 	// defaultServiceCIDRName is the name of the ServiceCIDR that every cluster has.

@@ -34,12 +34,13 @@ const (
 	noticeInterval = 30 * time.Second
 )
 
-// conflict is an error that forbids this host to run as its Node, as opposed to a failed request.
+// conflict is a permanent error: this host's node name or pod CIDR conflicts with the cluster's state. Unlike a failed
+// API request, it is not retried.
 type conflict struct{ error }
 
-// ClaimNode checks that no other host runs as this agent's Node, and that no other Node has its pod CIDR. If no server
-// responds, ClaimNode returns nil and retries in the background. In that case, clients created later from the
-// join.Member fail all requests until the check passes.
+// ClaimNode checks that this agent's node name and pod CIDR are not in use by another host. If no server responds, it
+// returns nil and keeps checking in the background. Until that check passes, API clients created from member after this
+// call fail every request.
 func (a Applicant) ClaimNode(ctx context.Context, member *join.Member, background *errgroup.Group) (err error) {
 	c := claim{Applicant: a, window: heartbeatWindow, timeout: firstClaimTimeout}
 	if c.own, err = kubernetes.NewForConfig(member.Config()); err != nil {
@@ -76,7 +77,7 @@ func (t heldTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.Body != nil {
 		req.Body.Close()
 	}
-	return nil, errors.New("no server has confirmed yet that this host is the node")
+	return nil, errors.New("no server has confirmed yet that this host's node name and pod CIDR are not in use elsewhere")
 }
 
 func isDecided(err error) bool {
@@ -106,7 +107,8 @@ func (c claim) retry(ctx context.Context, member *join.Member) error {
 	return ctx.Err()
 }
 
-// check returns nil if this host may run as its Node, and a conflict if it must not. Any other error can be retried.
+// check returns a conflict error if another host is using this host's node name or pod CIDR. Any other error is
+// transient and can be retried.
 func (c claim) check(ctx context.Context) error {
 	request, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -131,7 +133,7 @@ func (c claim) check(ctx context.Context) error {
 	if alive, err := c.awaitHeartbeat(ctx); !alive {
 		return err
 	}
-	return conflict{fmt.Errorf("node %s is running on the host at %s, and this data directory is a copy of its own\n"+
+	return conflict{fmt.Errorf("node %s is running on the host at %s, and this data directory is a copy of that host's data directory\n"+
 		"To move the node here, run `proa down` there and `proa up` here. To add this host as another node, run `proa down --purge` here, and join it", node.Name, addr)}
 }
 
@@ -154,7 +156,7 @@ func (c claim) awaitHeartbeat(ctx context.Context) (alive bool, err error) {
 	return false, err
 }
 
-// lastHeartbeat returns nil if the node has no Lease.
+// lastHeartbeat returns the renewal time of the node's Lease, or nil if the Lease does not exist.
 func (c claim) lastHeartbeat(ctx context.Context) (*metav1.MicroTime, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -185,7 +187,7 @@ func (a Applicant) checkPodCIDRs(nodes []v1.Node) error {
 }
 
 // CheckOwnPodCIDR returns an error if the Node's pod CIDR differs from the one saved on this host. That happens if the
-// host has joined twice, and then its data directory or the cluster is rolled back.
+// host rejoined and got a new CIDR, and then either its data directory or the cluster was rolled back.
 func CheckOwnPodCIDR(saved config.Cluster, node *v1.Node) error {
 	assigned, used := noderange.RangesOf([]*v1.Node{node}), saved.PodRanges()
 	if len(assigned) == 0 || len(used) == 0 || assigned[0].Addr() == used[0].Addr() { // a CIDR that has grown keeps its first address

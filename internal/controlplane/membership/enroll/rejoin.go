@@ -37,9 +37,9 @@ func survey(ctx context.Context, l layout.Layout, addrs []string) []join.Sightin
 	return join.Survey(ctx, addrs, l.CA())
 }
 
-// OpenState starts the embedded etcd of a server that may have peers. If its state is missing or outdated while the
-// others have a quorum, it copies the state from a peer. Given a server join token, it also replaces state that is
-// corrupt, predates a restore or recovery, or belongs to a removed member.
+// OpenState starts embedded etcd on a server that may have peers. If the local etcd data is missing or outdated and the
+// other servers have a quorum, it copies the data from them. With a server join token, it also does so if the local
+// data is corrupt, predates a restore or recovery, or belongs to a removed member.
 func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	l := a.Config.Layout
 	if err := checkSameCluster(ctx, a.Config); err != nil {
@@ -194,8 +194,8 @@ func sightServer(ctx context.Context, l layout.Layout, server string) (join.Sigh
 	return seen[0], nil
 }
 
-// checkRecovery abandons an interrupted `proa recover` without --force if the other servers have regained their quorum.
-// It then marks the local state as outdated, because the recovery may already have modified it.
+// checkRecovery cancels an interrupted `proa recover` if the other servers have since regained their quorum, unless
+// --force was used. It then marks the local etcd data as outdated, because the recovery may already have modified it.
 func checkRecovery(l layout.Layout, seen []join.Sighting) error {
 	marker, err := os.ReadFile(l.ForceNewCluster())
 	if err != nil || string(marker) == etcd.ForcedRecovery {
@@ -210,8 +210,9 @@ func checkRecovery(l layout.Layout, seen []join.Sighting) error {
 
 var errKeysRetired = errors.New("the cluster has retired this server's keys while it was down")
 
-// checkIncarnation returns etcd.ErrSuperseded, and marks the local etcd data as obsolete, if another server has a later
-// restore or recovery of the cluster. It returns errKeysRetired if the cluster has retired this server's keys.
+// checkIncarnation checks whether the cluster was restored or recovered without this server. If so, it marks the local
+// etcd data as obsolete and returns etcd.ErrSuperseded. It returns errKeysRetired if a key rotation has retired this
+// server's keys.
 func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 	if !etcd.HasState(l.Etcd()) || fspath.Exists(l.ForceNewCluster()) {
 		return nil
@@ -231,9 +232,11 @@ func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 	return nil
 }
 
-// checkSameCluster returns an error if --ca-hash belongs to another cluster. A key rotation changes the hash, so an
-// unknown hash is accepted if the server verifies against the local CA. The check is skipped without a token, because a
-// systemd unit keeps passing its original, possibly outdated --ca-hash.
+// checkSameCluster returns an error if --ca-hash identifies a different cluster than the local data directory. The CA
+// may have been rotated, so an unknown hash is accepted if the server's certificate verifies against the local CA.
+//
+// The check runs only if a join token is given. Without a token, this may be a restart by a systemd unit, which still
+// passes the --ca-hash of the original join.
 func checkSameCluster(ctx context.Context, c config.Config) error {
 	if c.Join.CAHash == "" || c.Join.Token == "" {
 		return nil

@@ -89,7 +89,7 @@ func (a Applicant) fetchSettings(ctx context.Context, server string) (got newSer
 	return got, got.Cluster.Check(server)
 }
 
-// addresses returns the address of a server's host, and the address at which that server reaches this host.
+// addresses returns the IP of the given server, and the IP that this host advertises to it (--node-ip, if set).
 func (a Applicant) addresses(ctx context.Context, server string) (remote, local netip.Addr, err error) {
 	remote, local, err = join.Addresses(ctx, server)
 	if a.Config.NodeIP.IsValid() {
@@ -155,7 +155,8 @@ func writeShared(l layout.Layout, files map[string][]byte) error {
 	return nil
 }
 
-// localEtcd returns the configuration of an external etcd with the paths of the copied files.
+// localEtcd returns a copy of an external etcd configuration, with its relative TLS file paths resolved against this
+// host's data directory.
 func localEtcd(l layout.Layout, c *config.Etcd) *config.Etcd {
 	if c == nil {
 		return nil
@@ -189,7 +190,7 @@ func adminAt(l layout.Layout, url string) (kubernetes.Interface, error) {
 func (a Applicant) checkNameIsFree(ctx context.Context, api kubernetes.Interface) error {
 	_, err := api.CoreV1().Nodes().Get(ctx, a.Cluster.Node, metav1.GetOptions{})
 	if err == nil {
-		return fmt.Errorf("the cluster has a node %s: name this one with --node-name, or remove that one with `kubectl delete node %[1]s`", a.Cluster.Node)
+		return fmt.Errorf("the cluster already has a node %s: choose another name with --node-name, or remove the existing node with `kubectl delete node %[1]s`", a.Cluster.Node)
 	}
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -197,8 +198,9 @@ func (a Applicant) checkNameIsFree(ctx context.Context, api kubernetes.Interface
 	return err
 }
 
-// registerServer creates this server's Node and returns its pod CIDRs. It also publishes the host addresses of both
-// servers in their Nodes, because a server that has been alone does not know at which address others reach it.
+// registerServer creates the joining server's Node and returns its pod CIDRs. It annotates that Node with the local
+// host address. It also annotates the existing server's Node with the remote address if needed, because a server that
+// has never had peers does not know its externally reachable address.
 func (a Applicant) registerServer(ctx context.Context, api kubernetes.Interface, first string, remote, local netip.Addr) ([]netip.Prefix, error) {
 	node, err := a.waitForPodCIDR(ctx, api)
 	if err != nil {

@@ -16,14 +16,17 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// A stray is a first server whose data directory was rolled back to before it had peers. It knows of no other server,
-// so it would run as a second cluster with the same keys. The other servers fence it through its API.
+// This file prevents a split brain. If the cluster's first server is rolled back to a copy from before the other
+// servers joined, it runs as a separate cluster with the same keys. Such a server is called a stray. The other servers
+// fence it: they call an API endpoint that halts its etcd.
 
-// FencePath is the API path at which a stray server is fenced.
+// FencePath is the API endpoint that other servers call to halt a server that runs as a separate cluster after a
+// rollback of its data.
 const FencePath = "/proa/fence"
 
-// FenceHandler halts the embedded etcd and marks its state as outdated, if it has never had peers. It also calls
-// openToPeers, because only a data directory with a peer port can rejoin.
+// FenceHandler returns a handler that halts embedded etcd and marks its data as outdated. The handler rejects the
+// request if this server has ever had peers. It also calls openToPeers to save an etcd peer port, which the server
+// needs in order to rejoin the cluster.
 func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, ok := request.UserFrom(r.Context())
@@ -42,8 +45,9 @@ func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) h
 	})
 }
 
-// fence halts the store, even if it returns an error. It marks the state as outdated first, so that the server stays
-// fenced if it crashes before the peer port is saved. In that case, etcdmember.Open saves a port at the next start.
+// fence marks the etcd data as outdated, saves a peer port for rejoining, and halts etcd. etcd is halted even if the
+// other steps fail. The data is marked first, so that a crash in between cannot bring it back into use; the next start
+// then saves the port (see etcdmember.Open).
 func fence(store *etcd.Store, openToPeers func() (port int, err error)) error {
 	const reason = "it was rolled back to a copy from before the other servers joined"
 	defer store.Halt(reason)
@@ -54,11 +58,14 @@ func fence(store *etcd.Store, openToPeers func() (port int, err error)) error {
 	return err
 }
 
-// fenceStrays fences the servers of this incarnation that have never had peers. It does not require a quorum: with two
-// servers, the rollback of one leaves the other without a quorum, but with the only copy of the later writes.
+// fenceStrays halts servers that run as a separate cluster after a rollback of their data. Such a server reports the
+// same etcd restore generation as this one, but claims that it has never had peers.
+//
+// fenceStrays must work without a quorum. If one of two servers is rolled back, the intact server loses its quorum, yet
+// holds the only copy of the latest writes.
 func fenceStrays(ctx context.Context, l layout.Layout, seen []join.Sighting) {
 	own, err := etcd.Incarnation(l.Etcd())
-	// Without the IsSolitary check, a copy of a single server would fence its original.
+	// Only a server that has had peers may halt others. Otherwise a clone of a single server would halt the original.
 	if err != nil || !etcd.HasState(l.Etcd()) || etcd.IsSolitary(l.Etcd()) || config.PeekCluster(l).EtcdPort == 0 {
 		return
 	}
@@ -75,7 +82,8 @@ func fenceStrays(ctx context.Context, l layout.Layout, seen []join.Sighting) {
 		switch {
 		case err == nil:
 			slog.Warn("Fenced a server that was running as a separate cluster", "server", s.Addr)
-		case !apierrors.IsNotFound(err): // older releases report no peer port either, and respond with 404
+		// Ignore NotFound. It comes from an older release, which was suspected only because it reports no peer port.
+		case !apierrors.IsNotFound(err):
 			slog.Warn("Failed to fence a server that may be running as a separate cluster, will retry", "server", s.Addr, "err", err)
 		}
 	}

@@ -21,10 +21,9 @@ import (
 // its address has changed.
 const superviseInterval = 5 * time.Second
 
-// SuperviseIncarnation periodically probes the other servers, and returns etcd.ErrSuperseded if the cluster was
-// restored or recovered without this one. It also halts any server that runs as a separate cluster after a rollback
-// (see fenceStrays). Probing is skipped while the callback reports that all servers are live members of this etcd
-// cluster. It returns nil when ctx is cancelled.
+// SuperviseIncarnation periodically probes the other servers until ctx is cancelled, and then returns nil. It returns
+// etcd.ErrSuperseded if the cluster was restored or recovered without this server. It also halts any server that runs
+// as a separate cluster after a rollback. No probes are sent while complete() reports that all etcd members are alive.
 func SuperviseIncarnation(ctx context.Context, l layout.Layout, complete func() bool) error {
 	if err := awaitSuperseded(ctx, l, complete); err != nil {
 		return fmt.Errorf("%w\n%s", err, etcdmember.RejoinAdvice)
@@ -75,8 +74,8 @@ func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log 
 	}
 }
 
-// localAddress returns the address in the registered URL if this host still has it, or else the source address for
-// reaching the others.
+// localAddress returns the IP for this member's etcd peer URL. It keeps the IP of the registered URL if the host still
+// has that IP. Otherwise it returns the source IP that the host uses to reach the other members.
 func localAddress(ctx context.Context, registered string, others []string) netip.Addr {
 	if u, err := url.Parse(registered); err == nil {
 		if addr, err := netip.ParseAddr(u.Hostname()); err == nil && hostaddr.IsLocal(addr) {

@@ -46,8 +46,8 @@ func isLocalURL(peerURL string) bool {
 	return err == nil && hostaddr.IsLocal(addr.Addr())
 }
 
-// AllAlive reports whether every member's server is running and this one has a quorum. The arguments are nil during
-// startup, and the result is false then.
+// AllAlive reports whether all servers in the etcd cluster are running and the local member has a quorum. It returns
+// false if either argument is nil, as is the case during startup.
 func AllAlive(store *etcd.Store, registry *servers.Registry) bool {
 	if store == nil || registry == nil {
 		return false

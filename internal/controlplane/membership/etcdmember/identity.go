@@ -29,13 +29,13 @@ func Explain(err error, l layout.Layout, saved config.Cluster) error {
 	case errors.Is(err, etcd.ErrCorrupt):
 		return fmt.Errorf("%w\nThe cluster's state can't be read. `proa restore latest` goes back to the latest snapshot, and `proa restore` lists all of them", err)
 	case errors.Is(err, etcd.ErrOtherCluster):
-		return fmt.Errorf("%w\nName the etcd cluster that %s was used with, in --etcd-servers", err, l.Data)
+		return fmt.Errorf("%w\nSet --etcd-servers to the etcd cluster that the data directory %s was used with", err, l.Data)
 	case !errors.Is(err, etcd.ErrNoState):
 		return err
 	case saved.Etcd != nil:
-		return fmt.Errorf("%w: etcd at %v is empty\nAn empty cluster would remove the data of all pods. Restore etcd from a snapshot, then run `proa up` again; "+
+		return fmt.Errorf("%w: etcd at %v is empty\nStarting with an empty etcd would remove the data of all pods. Restore etcd from a snapshot, then run `proa up` again; "+
 			"to give up the cluster with all its data, run `proa down --purge`", etcd.ErrNoState, saved.Etcd.Endpoints)
 	}
-	return fmt.Errorf("%w\nAn empty cluster would remove the data of all pods. If that directory is on another disk, mount it and run `proa up` again. "+
+	return fmt.Errorf("%w\nStarting with an empty etcd would remove the data of all pods. If the etcd directory is on another disk, mount it and run `proa up` again. "+
 		"If it is lost, `proa restore latest` goes back to the latest snapshot; to give up the cluster with all its data, run `proa down --purge`", err)
 }

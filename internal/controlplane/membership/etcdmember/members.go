@@ -71,9 +71,9 @@ func RemoveDeleted(ctx context.Context, store *etcd.Store, registry *servers.Reg
 	}
 }
 
-// sweep splits the members that have no Node into those to remove now, and the suspects for the next call. A member is
-// removed when it is missing in two consecutive calls. A learner that responds is kept, because a joining server
-// registers its Node only after it has copied the state.
+// sweep decides which etcd members to remove because their Node is missing. It returns the members that were already
+// suspects in the previous call, which are to be removed, and the new suspects. Reachable learners are skipped, because
+// a joining server creates its Node only after it has copied the etcd data.
 func sweep(missing, suspects []string, states []etcd.MemberState) (lost, next []string) {
 	for _, name := range missing {
 		switch {

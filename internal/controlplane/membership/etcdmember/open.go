@@ -28,7 +28,7 @@ func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.S
 	store, err := Start(ctx, cfg, saved)
 	if errors.Is(err, etcd.ErrOutdated) && saved.EtcdPort == 0 {
 		if failed := allowRejoin(cfg.Layout); failed != nil {
-			return store, fmt.Errorf("%w, and preparing it to rejoin failed: %w\nFix that, and run `proa up` again", err, failed)
+			return store, fmt.Errorf("%w, and preparing the server to rejoin failed: %w\nFix that, and run `proa up` again", err, failed)
 		}
 		return store, fmt.Errorf("%w\n%s", err, RejoinAdvice)
 	}
@@ -38,8 +38,9 @@ func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.S
 // quorumNotice is how long a server waits for a quorum before it reports what the user can do.
 const quorumNotice = 15 * time.Second
 
-// Start is like Open, but adds no advice to errors. The optional arguments are etcd peer URLs of running servers, which
-// are queried to detect a rollback of the local data.
+// Start starts embedded etcd or connects to external etcd. Unlike Open, it does not append repair instructions to
+// errors. The witnesses are etcd peer URLs of running servers, which are queried to detect a rollback of the local
+// data.
 func Start(ctx context.Context, cfg config.Config, saved config.Cluster, witnesses ...string) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, saved)
 	if err != nil {
@@ -91,7 +92,7 @@ func Supervise(ctx context.Context, store *etcd.Store) error {
 		case errors.Is(store.Err(), etcd.ErrOutdated):
 			return fmt.Errorf("%w\n%s", store.Err(), RestartAdvice)
 		}
-		return fmt.Errorf("etcd has stopped: %w\n%s. To remove what is left here instead, run `proa down --purge`", store.Err(), RejoinAdvice)
+		return fmt.Errorf("etcd has stopped: %w\n%s. To remove this host's cluster data instead, run `proa down --purge`", store.Err(), RejoinAdvice)
 	case <-ctx.Done():
 		return nil
 	}

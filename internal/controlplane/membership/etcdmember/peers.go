@@ -19,7 +19,7 @@ import (
 // DefaultEtcdPort is where a server's etcd listens for the other members, unless the port is in use.
 const DefaultEtcdPort = 2380
 
-// listenForPeers listens at DefaultEtcdPort, or at a free port.
+// listenForPeers listens on DefaultEtcdPort, falling back to any free port.
 func listenForPeers() (l net.Listener, port int, err error) {
 	if l, err = net.Listen("tcp", ":"+strconv.Itoa(DefaultEtcdPort)); err != nil {
 		l, err = net.Listen("tcp", ":0")
@@ -81,8 +81,8 @@ func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (
 	return port, store.ServePeers(listener)
 }
 
-// allowRejoin saves an etcd peer port in a stopped server's configuration. Without that port, `proa join` would treat
-// the server as a separate cluster.
+// allowRejoin lets a stopped server rejoin its cluster, by saving an etcd peer port in its cluster.json. `proa join`
+// assumes that a server without a saved peer port is a separate, single-server cluster.
 func allowRejoin(l layout.Layout) error {
 	listener, _, err := assignPeerPort(l, &config.ClusterFile{Path: l.Cluster()})
 	if listener == nil {
@@ -91,7 +91,8 @@ func allowRejoin(l layout.Layout) error {
 	return listener.Close()
 }
 
-// assignPeerPort saves the etcd CA and a new peer port. The listener is nil on error, or if a port is already saved.
+// assignPeerPort persists the etcd CA, listens on a new peer port, and saves that port in cluster.json. If a port is
+// already saved, it only returns that port and a nil listener. The listener is also nil on error.
 func assignPeerPort(l layout.Layout, file *config.ClusterFile) (listener net.Listener, port int, err error) {
 	err = file.Update(func(c *config.Cluster) (err error) {
 		if port = c.EtcdPort; port != 0 {

@@ -19,8 +19,8 @@ import (
 // the network, and may be behind NAT.
 const ServerName = "kubernetes"
 
-// fetchCA returns the certificate with the hash caHash from the chain that the server
-// presents, once it has verified that this CA signed the server's certificate.
+// fetchCA connects to the server and returns the CA certificate in its TLS chain that matches caHash. It fails unless
+// the server's certificate verifies against that CA.
 func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certificate, error) {
 	dialer := tls.Dialer{Config: &tls.Config{
 		InsecureSkipVerify: true, // the chain is verified below, against caHash
@@ -49,7 +49,8 @@ func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certifi
 // that have a custom dialer.
 func (m *Member) verifyServers(transport http.RoundTripper) http.RoundTripper {
 	if config, err := utilnet.TLSClientConfig(transport); err == nil && config != nil {
-		// Verify in VerifyConnection instead, because RootCAs cannot be updated after a CA rotation.
+		// Replace the built-in verification with VerifyConnection, which reads the current CAs on each handshake.
+		// RootCAs would not work, because it cannot be updated after a CA rotation.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(s tls.ConnectionState) error { return verifyServer(s.PeerCertificates, m.Pool()) }
 	}

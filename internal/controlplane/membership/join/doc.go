@@ -1,19 +1,19 @@
 // Package join makes this host a node of a cluster whose control plane runs on another host. It is the TLS
 // bootstrapping of the kubelet.
 //
-// Its input is the URL of the API server, the hash of the cluster's CA and a bootstrap token. Its output is the client
-// configuration of the node and the certificate of the node's HTTPS server. The CA certificate and the node's keys are
-// kept in one directory.
+// Given the API server's URL, the hash of the cluster CA and a bootstrap token, the package obtains the node's client
+// configuration and serving certificate. The CA certificate and the node's keys are stored in one directory.
 //
 //	the server's certificate chain ─ contains the CA with that hash? ─▶ ca.crt
 //	token ─▶ CertificateSigningRequest ─ signed by the cluster ─▶ client-current.pem
 //	client certificate ─▶ CertificateSigningRequest ─▶ serving-current.pem
 //
-// A host that becomes a server gets the cluster's keys instead: its token has a key that decrypts a Secret, see
-// OfferSettings and FetchSettings.
+// A host that joins as a server downloads the cluster's keys from an encrypted Secret. Its join token contains the
+// decryption key; see OfferSettings and FetchSettings.
 //
-// The node knows all servers of its cluster (servers.go), and fails over from one that cannot serve (failover.go).
+// The node keeps a list of all API servers (servers.go), and fails over when the current one is unhealthy
+// (failover.go).
 //
-// Hash and token are needed once: the node renews its certificates itself. A node that was off until its client
-// certificate had expired needs a new token.
+// The CA hash and the bootstrap token are needed only for the first join. After that, the node renews its own
+// certificates. It needs a new token only if its client certificate expires while it is offline.
 package join

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// slowResponse is how long a request may go without a response before the server is checked. Heartbeats guarantee a
-	// request every 10 s, so the node fails over long before it is considered lost.
+	// slowResponse is the response time above which the node checks the API server's health. The node sends a heartbeat
+	// every 10 s, so it detects a hung server and fails over long before the cluster marks the node as unreachable.
 	slowResponse = 3 * time.Second
 	// readyTimeout bounds a readiness check. It allows for a server without quorum, which takes 2 s to respond.
 	readyTimeout = 3 * time.Second
@@ -32,7 +32,7 @@ const (
 
 var (
 	errDiskFull = errors.New("its disk is full")
-	errOutdated = errors.New("it has the state from before a restore or recovery")
+	errOutdated = errors.New("the server's data predates a restore or recovery")
 )
 
 // observe returns a transport that triggers a health check of the current server when its responses are slow or
@@ -52,7 +52,7 @@ func (t observedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	slow := time.AfterFunc(slowResponse, func() { t.servers.report(failed) })
 	defer slow.Stop()
 	resp, err := t.next.RoundTrip(req)
-	if err != nil { // no report is needed, because the next dial skips unreachable servers
+	if err != nil { // no health check is needed, because the next dial skips unreachable servers
 		return nil, err
 	}
 	if err := t.servers.latest.admit(resp); err != nil {
@@ -88,7 +88,7 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 			s.leaveIfFailing(ctx, d, ready, log)
 		}
 		select {
-		case <-s.suspicions: // drop a report about the server that was just checked
+		case <-s.suspicions: // discard any health check request that arrived during the check
 		default:
 		}
 		select {
@@ -115,7 +115,8 @@ func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(co
 			return
 		}
 	}
-	// Start with the least recently used server, so that the node does not flap between two servers with full disks.
+	// Try the least recently used server first. A server with a full disk still passes the readiness check, so the node
+	// could otherwise flap between two such servers.
 	for i := len(addrs) - 1; i > 0; i-- {
 		if ready(ctx, addrs[i]) == nil {
 			log.Warn("Changing to another server", "from", addrs[0], "to", addrs[i], "cause", cause)

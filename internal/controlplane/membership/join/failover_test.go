@@ -22,7 +22,7 @@ func (a responsive) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: a.status}, nil
 }
 
-func TestAFailingServerIsLeft(t *testing.T) {
+func TestFailoverFromUnhealthyServer(t *testing.T) {
 	for name, c := range map[string]struct {
 		resp    responsive
 		unready []string

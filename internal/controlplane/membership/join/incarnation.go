@@ -24,7 +24,8 @@ import (
 // restore or recovery. Older releases do not send it.
 const incarnationHeader = "Proa-Incarnation"
 
-// peerPortHeader carries the port of the server's etcd member, which a server that has lost its state needs to rejoin.
+// peerPortHeader is the API response header with the server's etcd peer port. Another server that has lost its etcd
+// data connects to that port to rejoin.
 const peerPortHeader = "Proa-Etcd-Port"
 
 // ServerHeader returns the API response headers that announce a server's incarnation (etcd restore generation) and etcd
@@ -36,7 +37,8 @@ func ServerHeader(incarnation int64, peerPort uint16) http.Header {
 // solitaryHeader is sent by a server that has an etcd peer port, but has never had peers.
 const solitaryHeader = "Proa-Solitary"
 
-// WithSolitary wraps a function that returns response headers, adding solitaryHeader while the callback returns true.
+// WithSolitary wraps a function that returns API response headers. While solitary() is true, the wrapper adds a header
+// announcing that this server has never had etcd peers.
 func WithSolitary(header func() http.Header, solitary func() bool) func() http.Header {
 	return func() http.Header {
 		h := header()
@@ -64,7 +66,8 @@ type latestIncarnation struct {
 func openLatestIncarnation(path string) *latestIncarnation {
 	l := &latestIncarnation{path: path}
 	if data, err := os.ReadFile(path); err == nil {
-		l.n, _ = strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64) // if the value is invalid, the next response sets it
+		// Ignore a corrupt file, because the next API response provides the value again.
+		l.n, _ = strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
 	}
 	return l
 }
@@ -95,11 +98,11 @@ type Sighting struct {
 	Incarnation int64
 	Epoch       uint // the server's key rotation counter; see pki.StageOf
 	PeerPort    int  // peer port of the server's etcd member; 0 if unknown
-	Solitary    bool // the server has a peer port, but has never had peers
+	Solitary    bool // the server listens for etcd peers, but none has ever joined
 }
 
-// Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those
-// that respond with a certificate of the CA in caFile.
+// Survey probes the API servers at addrs (HOST:PORT) concurrently. It returns a result for each server that responds
+// before ctx is cancelled and whose certificate verifies against caFile.
 func Survey(ctx context.Context, addrs []string, caFile string) []Sighting {
 	if len(addrs) == 0 {
 		return nil
@@ -150,8 +153,8 @@ func sight(ctx context.Context, transport http.RoundTripper, addr string) (s Sig
 	}, resp.StatusCode == http.StatusUnauthorized
 }
 
-// withProbeCert returns a transport with a client certificate of the CA in dir, for servers that reject anonymous
-// requests. Without the CA's key, it returns transport.
+// withProbeCert returns a copy of transport with a client certificate signed by the CA in dir, for probing servers that
+// reject anonymous requests. If the CA's key is unavailable, it returns transport unchanged.
 func withProbeCert(transport *http.Transport, dir string) *http.Transport {
 	ca, err := pki.OpenExisting(dir)
 	if err != nil {
@@ -166,7 +169,7 @@ func withProbeCert(transport *http.Transport, dir string) *http.Transport {
 	return transport
 }
 
-// OtherServers returns the servers kept in dir that are on other hosts, as HOST:PORT.
+// OtherServers returns the API server addresses (HOST:PORT) saved in dir, excluding this host's own addresses.
 func OtherServers(dir string) []string {
 	return slices.DeleteFunc(Servers(dir), func(server string) bool {
 		addr, err := netip.ParseAddrPort(server)

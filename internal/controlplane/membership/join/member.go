@@ -55,7 +55,8 @@ type Config struct {
 
 // Member holds the credentials and API server connections of a node that has joined a cluster.
 type Member struct {
-	// Wrap, if set, wraps the transports of the configurations that Config returns afterwards.
+	// Wrap is an optional transport wrapper for the rest.Configs that Member.Config returns. Setting it does not affect
+	// configurations that were returned earlier.
 	Wrap transport.WrapperFunc
 
 	config  Config
@@ -120,8 +121,9 @@ func (m *Member) loadCA(ctx context.Context) error {
 		return fmt.Errorf("join: %s: %w", m.caPath(), err)
 	}
 	m.cas.Store(cas)
-	// A key rotation changes the hash, so accept an unknown hash if the server verifies against the saved CAs. Skip the
-	// check without a token, because a systemd unit keeps passing its original, possibly outdated --ca-hash.
+	// Check that --ca-hash matches a saved CA. The CA may have been rotated, so also accept a server whose certificate
+	// verifies against the saved CAs. Skip the check if there is no join token: this may be a restart by a systemd
+	// unit, which still passes the --ca-hash of the original join.
 	if hash := m.config.CAHash; hash == "" || m.config.Token == "" || cas.has(hash) || responded(ready(ctx, ServerConfig(m.config.Server, cas.pem))) {
 		return nil
 	}
@@ -130,13 +132,13 @@ func (m *Member) loadCA(ctx context.Context) error {
 
 func (m *Member) caPath() string { return filepath.Join(m.config.Dir, "ca.crt") }
 
-// saveCA writes the CA certificate. It is called after the cluster has signed the node's
-// certificate, so that a failed attempt leaves no trace.
+// saveCA writes the CA certificate to disk. It is called only after the cluster has signed the node's certificate, so
+// that a failed join does not leave the file behind.
 func (m *Member) saveCA(ctx context.Context) error {
 	if _, err := os.Stat(m.caPath()); err == nil {
 		return nil
 	}
-	if epoch, _ := m.servers.epoch.get(); epoch != "" { // the keys were rotated
+	if epoch, _ := m.servers.epoch.get(); epoch != "" { // the cluster has rotated its keys, so fetch the current CAs
 		api, err := m.api()
 		if err != nil {
 			return err
@@ -295,8 +297,8 @@ func (m *Member) Config() *rest.Config {
 	return c
 }
 
-// ServicesConfig returns a client configuration for the node's network services, see
-// servicesUser.
+// ServicesConfig returns a client configuration for the node's service proxy, DNS server and volume provisioner. It
+// impersonates servicesUser, which may read more than the node itself.
 func (m *Member) ServicesConfig() *rest.Config {
 	c := m.Config()
 	c.Impersonate.UserName = servicesUser
@@ -339,8 +341,8 @@ func route(ctx context.Context, to string) (remote, local netip.Addr, err error)
 
 func udpAddr(a net.Addr) netip.Addr { return a.(*net.UDPAddr).AddrPort().Addr().Unmap() }
 
-// StartRotation starts to renew both certificates before they expire, until ctx is cancelled.
-// nodeAddr is the address of the node's HTTPS server.
+// StartRotation renews the node's client and serving certificates in the background until ctx is cancelled. nodeAddr is
+// the IP to put in the serving certificate.
 func (m *Member) StartRotation(ctx context.Context, nodeAddr netip.Addr) (err error) {
 	if m.servingStore, err = certificate.NewFileStore("serving", m.config.Dir, m.config.Dir, "", ""); err != nil {
 		return fmt.Errorf("join: %w", err)

@@ -11,8 +11,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// Provision writes a node's credentials to dir, so that Open needs no token. It is for nodes on a server's own host. The
-// credentials are always new, because the previous ones may have expired or been retired.
+// Provision issues a node's credentials directly from the cluster CA and writes them to dir, so that the node needs no
+// join token. It is used for nodes that run on the same host as a server. Existing credentials are always replaced,
+// because they may have expired or been signed by a retired CA.
 func Provision(dir, node string, keys pki.Keyring) error {
 	m := &Member{config: Config{Dir: dir, Node: node}}
 	issued, err := keys.Signing.CA.Client(m.subject().CommonName, m.subject().Organization...)
@@ -28,7 +29,7 @@ func Provision(dir, node string, keys pki.Keyring) error {
 		return err
 	}
 	if current, _ := os.Readlink(m.client.CurrentPath()); previous != "" && filepath.Base(current) != filepath.Base(previous) {
-		// Remove the previous certificate, or one file would accumulate at every start.
+		// Remove the previous certificate file. Otherwise every start would leave another file behind.
 		_ = os.Remove(filepath.Join(dir, filepath.Base(previous)))
 	}
 	trust := keys.Trust()
@@ -38,8 +39,8 @@ func Provision(dir, node string, keys pki.Keyring) error {
 	return m.saveTrust(trust)
 }
 
-// saveTrust stores the tunnel's network ID and then the CAs. In the opposite order, a crash could lose the ID, which
-// can be derived only from the cluster's first CA.
+// saveTrust writes the cluster's tunnel network ID and its CAs to disk. The ID is written first because it is derived
+// from the cluster's original CA: once that CA is overwritten, an ID lost in a crash could not be recomputed.
 func (m *Member) saveTrust(trust pki.Trust) error {
 	if err := atomicfile.Write(m.networkPath(), fmt.Appendln(nil, trust.Network), 0o600); err != nil {
 		return err

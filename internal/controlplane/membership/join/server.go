@@ -96,7 +96,7 @@ func FetchSettings(ctx context.Context, c Config) ([]byte, error) {
 	case apierrors.IsUnauthorized(err):
 		return nil, errUnknownToken
 	case apierrors.IsForbidden(err):
-		return nil, errors.New("the token is for a node: `proa token create --server` creates one for a server")
+		return nil, errors.New("the token does not allow joining as a server: create one with `proa token create --server`")
 	case err != nil:
 		return nil, fmt.Errorf("fetch the cluster's keys: %w", err)
 	}

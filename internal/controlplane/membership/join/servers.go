@@ -25,9 +25,9 @@ const (
 	silenceTimeout = 5 * time.Second
 )
 
-// servers lists the cluster's API servers as HOST:PORT, most recently reached first. The list is persisted, so that a
-// node can start while the server that it joined is down. Any server will do, because their certificates are verified
-// by ServerName.
+// servers lists the cluster's API servers as HOST:PORT, most recently reached first. The list is saved to disk, so that
+// a node can start even if the server that it originally joined is down. The addresses are interchangeable, because TLS
+// verification checks a fixed ServerName rather than the address.
 type servers struct {
 	path  string
 	given string
@@ -49,8 +49,7 @@ func KeepServers(dir string, addrs []string) error {
 // Servers returns the servers kept in dir, as HOST:PORT.
 func Servers(dir string) []string { return openServers(dir, "").addrs }
 
-// ReachableServer returns the first of the servers kept in dir that accepts a connection; ""
-// if there is none.
+// ReachableServer dials the API server addresses saved in dir, and returns the first that accepts a connection, or "".
 func ReachableServer(ctx context.Context, dir string) string {
 	conn, err := openServers(dir, "").connect(ctx)
 	if err != nil {

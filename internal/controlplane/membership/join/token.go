@@ -31,8 +31,8 @@ func tokenSecret(token string, end time.Time) (*v1.Secret, error) {
 	}, nil
 }
 
-// CreateToken creates a bootstrap token that expires after ttl. If server settings are given, it creates a server
-// token, whose holder can fetch those settings.
+// CreateToken creates a bootstrap token that expires after ttl. If settings is not nil, the token is for joining as a
+// server, and also lets its holder download those settings.
 func CreateToken(ctx context.Context, config *rest.Config, ttl time.Duration, settings []byte) (string, error) {
 	token, err := bootstraputil.GenerateBootstrapToken()
 	if err != nil {

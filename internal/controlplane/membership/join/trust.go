@@ -95,8 +95,8 @@ func (a *authorities) has(hash string) bool {
 	return slices.ContainsFunc(a.certs, func(c *x509.Certificate) bool { return pki.CertHash(c) == hash })
 }
 
-// signed reports whether the current signing CA issued c's leaf certificate or its first intermediate. The rest of the
-// chain is ignored, because it links to previous CAs.
+// signed reports whether c was issued by the current signing CA, either directly or through one intermediate CA. Later
+// certificates in the chain are ignored, because they are only cross-signatures by previous CAs.
 func (a *authorities) signed(c *tls.Certificate) bool {
 	return slices.ContainsFunc(c.Certificate[:min(len(c.Certificate), 2)], func(der []byte) bool {
 		parsed, err := x509.ParseCertificate(der)
@@ -104,14 +104,15 @@ func (a *authorities) signed(c *tls.Certificate) bool {
 	})
 }
 
-// Changed returns a channel that is closed when a server reports another stage of a key rotation.
+// Changed returns a channel that is closed when an API response shows that a key rotation has moved to a new stage.
 func (m *Member) Changed() <-chan struct{} {
 	_, changed := m.servers.epoch.get()
 	return changed
 }
 
-// Adopt stores the cluster's current CAs, and replaces the node's certificates if the signing CA has changed. It returns
-// the zero Trust until a server reports a rotation. It must be called after StartRotation, and not concurrently.
+// Adopt fetches and saves the cluster's current CAs, and renews the node's certificates if the signing CA has changed.
+// If no server has reported a key rotation, it does nothing and returns the zero Trust. Call it only after
+// StartRotation. It is not safe for concurrent use.
 func (m *Member) Adopt(ctx context.Context) (trust pki.Trust, err error) {
 	if epoch, _ := m.servers.epoch.get(); epoch == "" {
 		return trust, nil
