@@ -42,7 +42,7 @@ func TestCredentialsAreScrubbedFromText(t *testing.T) {
 	}
 }
 
-func TestFilesAreBoundedAndCutBetweenLines(t *testing.T) {
+func TestFilesAreTruncatedAtLineBoundaries(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
 	if err := os.WriteFile(log, []byte(strings.Repeat("an old line\n", fileLimit/10)+"the last line\n"), 0o600); err != nil {
 		t.Fatal(err)

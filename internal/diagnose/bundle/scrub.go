@@ -86,8 +86,8 @@ func (s secrets) addCluster(ctx context.Context, api kubernetes.Interface) error
 
 var secretName = regexp.MustCompile(`(?i)password|token|secret|^auth$|header|^value$`)
 
-// addHost adds the credentials found in the node's configuration files and in the server's flags and environment.
-// Unreadable sources are skipped, because their contents are not included in the bundle.
+// addHost adds the credentials found in the node's configuration files and in the server's flags and environment. It
+// skips files that it cannot read; the bundle does not include those files.
 func (s secrets) addHost(l layout.Layout, pid int) {
 	files, _ := filepath.Glob(filepath.Join(l.Data, "*.yaml"))
 	for _, file := range files {
@@ -156,8 +156,8 @@ func (s secrets) scrubber() func(string) string {
 	}
 	known := strings.NewReplacer(pairs...)
 	return func(text string) string {
-		// Match the patterns against the unmasked text. Masking a known secret such as "password" could otherwise hide
-		// a keyword that a pattern relies on.
+		// Search for the patterns in the original text, not in the masked copy. If a known secret is a word such as
+		// "password", masking removes the very keyword that a pattern looks for.
 		masked := []byte(known.Replace(text))
 		for _, pattern := range credentials {
 			for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {

@@ -101,8 +101,8 @@ func hasRoom(q *v1.ResourceQuota, message string) bool {
 	})
 }
 
-// reportedMissing returns the finding for an object that was reported as not found. If the object has since been
-// created, the finding reports a pending retry.
+// reportedMissing returns the finding for an object named in a "not found" error. If the object has been created since
+// that error, the finding states that the failed operation will be retried.
 func (e *engine) reportedMissing(k kind[Resource], namespace, name, field string) finding {
 	if slices.ContainsFunc(k.hints(e, namespace), func(o Resource) bool { return o.GetName() == name }) {
 		return retrying(k.ref(namespace, name), "exists now")

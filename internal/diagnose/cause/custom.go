@@ -40,7 +40,8 @@ func (e *engine) custom(u *unstructured.Unstructured) verdict {
 		v.add(e.route(u)...)
 	case u.GetNamespace() != "":
 		for _, owned := range workloadKinds {
-			// Examine owned Jobs only if the object is failing, because a later Job may have superseded a failed one.
+			// Skip the object's Jobs unless its conditions report a failure. An old failed Job is not a problem by
+			// itself, because a later Job may have succeeded.
 			if owned != jobs.groupKind() || len(failing) > 0 {
 				v.add(follow(e, kind[Resource](owned).ownedBy(e, u)...)...)
 			}

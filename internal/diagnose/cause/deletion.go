@@ -30,7 +30,8 @@ func (e *engine) deletion(o Resource) verdict {
 				instances, _ := kind[Resource]{Group: text(crd.Object, "spec", "group"), Kind: text(crd.Object, "spec", "names", "kind")}.list(e, "")
 				v.add(follow(e, instances...)...)
 			}
-		// Do not suggest removing these finalizers: doing so would delete dependents or leak volume data.
+		// Do not advise the user to remove these finalizers. Removing the orphan finalizer would delete the object's
+		// dependents, and removing the local-path finalizer would leave the volume's data on disk.
 		case metav1.FinalizerOrphanDependents, localpath.Finalizer:
 		default:
 			foreign = append(foreign, finalizer)
@@ -79,7 +80,7 @@ func (e *engine) storageInUse(o Resource) []finding {
 	return []finding{e.held(o, "InUse", "is not deleted while pods use it", "it is used by "+names(users), "save any data that you need, and then delete these pods")}
 }
 
-// remaining returns the findings of the matching objects, of any kind, that are being deleted.
+// remaining diagnoses the terminating objects for which match returns true. It searches all kinds in the namespace.
 func (e *engine) remaining(namespace string, match func(Resource) bool) (found []finding) {
 	for _, k := range e.Kinds {
 		if k.Kind != events.Kind && (k.Namespaced || namespace == "") {

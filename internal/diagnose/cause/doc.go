@@ -4,12 +4,12 @@
 //	   ▲                                                        │
 //	   └───────────────── package why reads them ◀──────────────┘
 //
-// The caller starts with an empty snapshot, fetches the data listed in Needs, and repeats until nothing more can be
-// fetched. Only the data that the rules use is therefore read.
+// Data is fetched lazily. The caller starts with an empty Snapshot, and each diagnosis returns the data that it lacked
+// as Needs. The caller fetches that data and runs the diagnosis again, until nothing more can be fetched.
 //
-// Each kind has a rule, listed in rules.go. A rule returns the object's own findings and those of the objects that it
-// depends on; the engine records the object as affected by its dependencies' findings, and merges findings with the
-// same cause.
+// Each API kind has a diagnosis function, called a rule; see rules.go. A rule returns the problems (findings) of an
+// object and of its dependencies. For example, a Deployment inherits the findings of its pods, and is listed as
+// affected by them. Findings with the same cause are merged.
 //
 // Data that is missing from the snapshot is treated as unknown: a rule reports an object as nonexistent only if its
 // kind was listed successfully. Rules omit the remedy when it is uncertain.

@@ -43,7 +43,9 @@ func Object(s *Snapshot, o Resource) (*explain.Diagnosis, Needs) {
 	switch o.(type) {
 	case *v1.Namespace:
 		v.add(e.survey(ref.Name, nil)...)
-	case *v1.ResourceQuota, *v1.LimitRange: // problems with these kinds show up as rejections of other objects
+	// These kinds cause problems by rejecting other objects. Diagnose the whole namespace, and keep the findings that
+	// name this object as the cause.
+	case *v1.ResourceQuota, *v1.LimitRange:
 		v.add(slices.DeleteFunc(e.survey(ref.Namespace, nil), func(f finding) bool { return f.Object != ref })...)
 	}
 	return &explain.Diagnosis{Object: ref, State: v.state, Namespace: ref.Namespace, Findings: e.merge(v.findings)}, e.needs
@@ -70,8 +72,8 @@ func (e *engine) survey(namespace string, only *Kind) (found []finding) {
 	return withoutInfo(found)
 }
 
-// isHistory reports whether o is a CronJob's Job or a controller's finished pod. A later run may have superseded such
-// an object, so it is examined only through its controller.
+// isHistory reports whether o is a Job owned by a CronJob, or a finished pod owned by a controller. Such an object is
+// diagnosed only as part of its owner, because its failure may no longer matter after a later run.
 func isHistory(o Resource) bool {
 	owner := metav1.GetControllerOfNoCopy(o)
 	if owner == nil || o.GetDeletionTimestamp() != nil {
@@ -99,8 +101,8 @@ func (e *engine) examine(o Resource) verdict {
 	return v
 }
 
-// follow returns the findings of the given dependencies. If a finding's cause is in another object, the dependency is
-// added to the finding's affected objects.
+// follow diagnoses the given objects and returns their findings. If a problem of object A is caused by another object,
+// follow adds A to that finding's Affects list.
 func follow[T Resource](e *engine, objects ...T) (found []finding) {
 	for _, o := range objects {
 		v, ref := e.examine(o), refOf(o)
@@ -166,8 +168,8 @@ func withoutInfo(findings []finding) []finding {
 	return slices.DeleteFunc(findings, func(f finding) bool { return f.Severity == explain.Info })
 }
 
-// settled returns Progress while the object is so new that controllers may not have acted yet, and the given severity
-// afterwards.
+// settled returns the given severity, or explain.Progress if o was created so recently that controllers may not have
+// acted on it yet.
 func (e *engine) settled(o Resource, severity explain.Severity) explain.Severity {
 	return explain.After(explain.Patience, created(o), e.Now, severity)
 }

@@ -49,8 +49,8 @@ func (e *engine) lookup(l List, key indexKey) (objects []Resource, known bool) {
 	return e.indexes[l][key], known
 }
 
-// rarestLabel returns the index key of the selector's most selective exact-match label, or the zero key if no label
-// narrows the search.
+// rarestLabel returns the index key for the selector's key=value requirement that matches the fewest pods. It returns
+// the zero key if no requirement narrows the search.
 func (e *engine) rarestLabel(namespace string, selector labels.Selector) (rarest indexKey) {
 	l := List{pods.groupKind(), namespace}
 	fewest, _ := e.list(l)

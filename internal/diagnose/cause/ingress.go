@@ -18,8 +18,8 @@ const (
 	installAddon   = "install a controller with `proa up --addons ingress`"
 )
 
-// noIngressClass is the explanation shared by all Ingresses in a cluster without an IngressClass. Findings with this
-// text are merged into one.
+// noIngressClass is the explanation for an Ingress in a cluster that has no IngressClass. Findings with this text are
+// merged, so the problem is reported once for all Ingresses.
 const noIngressClass = "the cluster has no IngressClass"
 
 func (e *engine) ingress(in *networkingv1.Ingress) verdict {
@@ -62,7 +62,8 @@ func (e *engine) ingressController(in *networkingv1.Ingress) []finding {
 	}
 	f := finding{Reason: "NoIngressController", What: "is not served by any ingress controller"}
 	switch {
-	// An address implies a controller, unless the address was left behind by the removed ingress addon.
+	// An address in the status shows that a controller serves the Ingress, so report nothing. The exception is an
+	// Ingress for the built-in addon after the addon was removed: its address is stale.
 	case len(in.Status.LoadBalancer.Ingress) > 0 && (name != addonName || i >= 0 || !known):
 		return nil
 	case !known:

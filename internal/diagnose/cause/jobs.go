@@ -109,14 +109,15 @@ func (e *engine) cronJob(c *batchv1.CronJob) verdict {
 // missedRuns explains why a CronJob has not run since the given time.
 func (e *engine) missedRuns(c *batchv1.CronJob, last time.Time) []finding {
 	if strings.Contains(c.Spec.Schedule, "TZ=") {
-		return nil // unsupported, and the parser panics on some such schedules
+		// A time zone inside the schedule is unsupported, and can make the cron parser panic.
+		return nil
 	}
 	schedule, err := cron.ParseStandard(c.Spec.Schedule)
 	if err != nil || schedule.Next(last).IsZero() {
 		return []finding{{Reason: "InvalidSchedule", What: "never runs", Because: fmt.Sprintf("no date matches %q", c.Spec.Schedule), Remedy: "correct the schedule: minute, hour, day of month, month, day of week"}}
 	}
-	// The server's time zone is unknown, so the exact run times are too. Treat a run as skipped only once a full
-	// schedule interval has passed since the last run.
+	// The exact run times cannot be computed, because the server's time zone is unknown. Report a skipped run only once
+	// a full schedule interval has passed since the last run.
 	next := schedule.Next(last)
 	if c.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent && len(c.Status.Active) > 0 && e.Now.After(next) && e.Now.Sub(last) > schedule.Next(next).Sub(next) {
 		return []finding{{Reason: "JobAlreadyActive", Severity: explain.Warning, What: "skips its runs", Because: "job " + c.Status.Active[0].Name + " is still active, and concurrencyPolicy is Forbid"}}

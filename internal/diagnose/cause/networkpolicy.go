@@ -93,7 +93,8 @@ func (e *engine) isolation(p *v1.Pod, port v1.ServicePort, number int32) []findi
 	policies = slices.DeleteFunc(policies, func(n *networkingv1.NetworkPolicy) bool {
 		return !labels.ValidatedSetSelector(n.Spec.PodSelector.MatchLabels).Matches(labels.Set(p.Labels))
 	})
-	for i := range policies { // drop the peer restrictions to test whether any client can connect
+	// Clear the From list of every ingress rule, to test whether the port is open to any client at all.
+	for i := range policies {
 		policies[i] = policies[i].DeepCopy()
 		for j := range policies[i].Spec.Ingress {
 			policies[i].Spec.Ingress[j].From = nil

@@ -20,7 +20,7 @@ import (
 
 const reasonNodeNotReady = "NodeNotReady"
 
-// pressures maps node conditions that indicate a problem when True to the corresponding taints.
+// pressures maps node conditions to their taints. Each of these conditions indicates a problem when it is True.
 var pressures = map[v1.NodeConditionType]string{
 	v1.NodeDiskPressure:       v1.TaintNodeDiskPressure,
 	v1.NodeMemoryPressure:     v1.TaintNodeMemoryPressure,
@@ -73,7 +73,8 @@ func Untolerated(spec *v1.PodSpec, n *v1.Node) []v1.Taint {
 	})
 }
 
-// unavailableNodes returns the findings of a pod's eligible nodes if all of those nodes are unhealthy or cordoned.
+// unavailableNodes diagnoses the nodes that match the pod's nodeSelector and node affinity. It returns nil unless all
+// of them are unhealthy or cordoned.
 func (e *engine) unavailableNodes(p *v1.Pod) []finding {
 	eligible, _ := e.eligibleNodes(&p.Spec)
 	for _, n := range eligible {
@@ -84,7 +85,8 @@ func (e *engine) unavailableNodes(p *v1.Pod) []finding {
 	return follow(e, eligible...)
 }
 
-// compareWithNodes adds details that the scheduler's message omits to an Unschedulable finding.
+// compareWithNodes extends the finding for an unschedulable pod with details that the scheduler's message omits, such
+// as the taints that the pod does not tolerate.
 func (e *engine) compareWithNodes(p *v1.Pod, f *finding) {
 	eligible, known := e.eligibleNodes(&p.Spec)
 	if !known || !strings.HasPrefix(f.Because, "0/") {
@@ -99,7 +101,8 @@ func (e *engine) compareWithNodes(p *v1.Pod, f *finding) {
 		return
 	}
 	if slices.ContainsFunc(eligible, func(n *v1.Node) bool { return len(Untolerated(&p.Spec, n)) == 0 }) {
-		// At least one node passes the taint and affinity checks, so base the advice on the remaining reasons.
+		// At least one node passes the taint and affinity checks, so those checks are not what blocks the pod. Remove
+		// them from the scheduler's message before looking up advice for it.
 		f.Remedy = explain.Advice(strings.NewReplacer("untolerated taint", "", "node affinity/selector", "", "unschedulable", "").Replace(f.Because))
 	}
 	if taints := blockingTaints(&p.Spec, eligible); taints != "" {

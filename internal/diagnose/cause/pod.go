@@ -17,7 +17,8 @@ import (
 	podspec "github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Pod returns the findings of any node or claims that block a pod, followed by the findings in the pod's report.
+// Pod diagnoses one pod. It returns the problems of the pod's node and claims first, followed by the problems of the
+// pod itself.
 func Pod(s *Snapshot, report *explain.Report) ([]explain.Finding, Needs) {
 	e := newEngine(s)
 	own := e.ownFindings(*report)
@@ -86,8 +87,8 @@ func podState(p *v1.Pod) string {
 	return "is " + string(p.Status.Phase)
 }
 
-// sampleReport returns the report of the pod, or of a replica in the same state, so that the number of queries does not
-// grow with the number of replicas.
+// sampleReport returns the diagnostic report for p. Replicas in the same state share the report of one representative
+// pod, so that nodes are not queried once per replica.
 func (e *engine) sampleReport(p *v1.Pod) explain.Report {
 	signature := podSignature(p)
 	sample := cmp.Or(e.samples[signature], p)
@@ -104,7 +105,8 @@ func (e *engine) sampleReport(p *v1.Pod) explain.Report {
 func podSignature(p *v1.Pod) string {
 	owner := metav1.GetControllerOfNoCopy(p)
 	if owner == nil || owner.Kind != replicaSets.Kind && owner.Kind != jobs.Kind {
-		return string(p.UID) // pods of other controllers may differ in spec, so never group them
+		// Give the pod a unique signature. Only the pods of a ReplicaSet or a Job are known to have the same spec.
+		return string(p.UID)
 	}
 	parts := []any{owner.UID, podState(p), p.Spec.NodeName, p.Status.Reason, len(p.Spec.SchedulingGates)}
 	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
@@ -114,7 +116,8 @@ func podSignature(p *v1.Pod) string {
 	return fmt.Sprintln(parts...)
 }
 
-// ownFindings returns the findings in a pod's report, with added details from nodes and events.
+// ownFindings returns the problems of the pod itself, as opposed to those of its dependencies. It adds details from
+// Node objects and events.
 func (e *engine) ownFindings(report explain.Report) []finding {
 	report.Now = e.Now
 	report.Find()
@@ -138,15 +141,15 @@ func (e *engine) ownFindings(report explain.Report) []finding {
 	return found
 }
 
-// pulls returns the running image pulls, with their progress.
+// pulls returns a finding for each of the pod's image pulls that is in progress.
 func pulls(report explain.Report) (found []finding) {
 	for _, a := range ptr.Deref(report.Explanation, control.Explanation{}).InFlight {
 		if a.Kind != "PullImage" {
 			continue
 		}
 		f := finding{Subject: a.Container, Reason: "Pulling", Severity: explain.Progress, What: "is pulling its image", Because: a.Why, Since: a.Since}
-		// The message shows that this is a retry. Warn now, because a pull from an unreachable registry is slow to
-		// fail.
+		// A message that contains "; try " means that an earlier pull failed. Warn without waiting for this attempt,
+		// because a pull from an unreachable registry takes a long time to fail.
 		if strings.Contains(a.Why, "; try ") {
 			f.Severity, f.What = explain.Warning, "is retrying a failed pull"
 		}
@@ -172,7 +175,8 @@ func essential(all []finding) (kept []finding) {
 
 var missingObject = regexp.MustCompile(`(configmap|secret)s? "([^"]+)" not found`)
 
-// missingSource returns the missing ConfigMap or Secret that kept a pod from starting.
+// missingSource checks whether f is a start failure caused by a missing ConfigMap or Secret. If so, it returns a
+// finding for the missing object.
 func (e *engine) missingSource(p *v1.Pod, f finding) (root finding, found bool) {
 	m := missingObject.FindStringSubmatch(f.Because)
 	if m == nil || f.Reason != explain.StartFailure {

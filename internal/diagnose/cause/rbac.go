@@ -11,7 +11,8 @@ import (
 func (e *engine) binding(o Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) verdict {
 	v := verdict{state: "binds " + strings.ToLower(role.Kind) + "/" + role.Name}
 	if o.GetLabels()["kubernetes.io/bootstrapping"] != "" || strings.HasPrefix(o.GetName(), "system:") {
-		return v // default bindings refer to service accounts that may not be installed
+		// Skip the built-in bindings. It is normal for them to refer to service accounts that do not exist.
+		return v
 	}
 	const field = "the binding's roleRef, which requires recreating the binding"
 	if role.Kind == roles.Kind {

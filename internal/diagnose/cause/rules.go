@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The kinds that rules look up.
+// Typed accessors for the API kinds that the diagnosis rules read.
 var (
 	claims          = kind[*v1.PersistentVolumeClaim]{Kind: "PersistentVolumeClaim"}
 	configMaps      = kind[Resource]{Kind: "ConfigMap"}
@@ -115,7 +115,7 @@ func (e *engine) rule(o Resource) verdict {
 		return e.binding(o, o.RoleRef, o.Subjects)
 	case *unstructured.Unstructured:
 		return e.custom(o)
-	case *v1.Namespace, *v1.LimitRange: // func Object runs the checks for these kinds
+	case *v1.Namespace, *v1.LimitRange: // these kinds are diagnosed by the Object function in engine.go
 		return verdict{state: "is active"}
 	}
 	return verdict{state: "exists; this kind is checked only for a stuck deletion"}

@@ -113,7 +113,7 @@ func (e *engine) targetPort(s *v1.Service, port v1.ServicePort, p *v1.Pod, all [
 	return []finding{f}
 }
 
-// failsOnPort returns the text of the What field for every finding that concerns only one port of a Service.
+// failsOnPort returns the summary text (Finding.What) for a problem with a single port of a Service.
 func failsOnPort(port v1.ServicePort) string {
 	return fmt.Sprintf("does not work on port %d/%s", port.Port, port.Protocol)
 }
@@ -128,7 +128,8 @@ func lastStart(p *v1.Pod) time.Time {
 	return last
 }
 
-// listeners returns a pod's sockets, or nil if they are unknown or the pod may redirect packets itself.
+// listeners returns a pod's listening sockets, or nil if they are unknown. It also returns nil for a privileged or
+// NET_ADMIN pod, which can redirect packets and so serve a port without listening on it.
 func (e *engine) listeners(p *v1.Pod) control.Listeners {
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		if s := c.SecurityContext; s != nil && (ptr.Deref(s.Privileged, false) || s.Capabilities != nil && slices.Contains(s.Capabilities.Add, "NET_ADMIN")) {
@@ -158,7 +159,8 @@ func (e *engine) pendingLoadBalancer(s *v1.Service) finding {
 	return f
 }
 
-// backend examines a Service port that another object refers to. The field argument describes the referring field.
+// backend diagnoses a Service port that another object, such as an Ingress, uses as its backend. The field argument
+// names the field that holds the reference, for use in the suggested fix.
 func (e *engine) backend(namespace, name string, port networkingv1.ServiceBackendPort, field string) []finding {
 	s, _ := services.get(e, namespace, name)
 	if s == nil || s.Spec.Type == v1.ServiceTypeExternalName {
@@ -179,7 +181,8 @@ func (e *engine) backend(namespace, name string, port networkingv1.ServiceBacken
 		}}
 	}
 	for i := range found {
-		if found[i].Reason == scaledToZero.Reason { // a backend with no replicas makes requests fail
+		// Raise "scaled to zero" to a warning, because requests to a backend without replicas fail.
+		if found[i].Reason == scaledToZero.Reason {
 			found[i].Severity = explain.Warning
 		}
 	}

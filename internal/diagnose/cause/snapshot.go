@@ -22,7 +22,7 @@ type Resource interface {
 	runtime.Object
 }
 
-// Kind is a kind that the cluster can list.
+// Kind describes an API kind that the API server can list.
 type Kind struct {
 	schema.GroupKind
 	Namespaced bool
@@ -69,12 +69,15 @@ func (s *Snapshot) list(l List) (objects []Resource, known bool) {
 
 // Needs lists the data that the rules requested but the snapshot does not contain yet.
 type Needs struct {
-	Lists     map[List]bool // true if the list is required, false if it only refines a remedy
+	// Lists holds the object lists to fetch. The value is true if the diagnosis depends on the list, and false if the
+	// list would only improve a suggested fix.
+	Lists     map[List]bool
 	Reports   []*v1.Pod
 	Listeners []*v1.Pod
 }
 
-// kind gives rules typed access to the snapshot, and records missing lists in Needs.
+// kind reads objects of type T from the Snapshot. If they have not been fetched yet, its methods request them by adding
+// an entry to Needs.
 type kind[T Resource] schema.GroupKind
 
 func (k kind[T]) groupKind() schema.GroupKind { return schema.GroupKind(k) }
@@ -102,8 +105,8 @@ func (k kind[T]) list(e *engine, namespace string) (objects []T, known bool) {
 	return k.read(e, namespace, indexKey{}, true)
 }
 
-// hints is like the list method, for objects that only improve a suggested fix. A failure to fetch them is not
-// reported.
+// hints returns the objects in a namespace on a best-effort basis: a failure to fetch them is not reported. Use it for
+// objects that are needed only to improve a suggested fix.
 func (k kind[T]) hints(e *engine, namespace string) []T {
 	objects, _ := k.read(e, namespace, indexKey{}, false)
 	return objects

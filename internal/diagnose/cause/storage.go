@@ -58,7 +58,7 @@ func (e *engine) unboundClaim(c *v1.PersistentVolumeClaim) finding {
 
 // provisioning explains a claim that is waiting for dynamic provisioning. The class argument is nil if unknown.
 func (e *engine) provisioning(c *v1.PersistentVolumeClaim, class *storagev1.StorageClass) finding {
-	// An event about a missing class is outdated once the class exists.
+	// Report the latest ProvisioningFailed event, unless it is about a missing StorageClass that now exists.
 	if message := e.lastWarning(c, time.Time{}, "ProvisioningFailed"); message != "" && (class == nil || !strings.HasPrefix(message, "storageclass.")) {
 		return finding{Reason: "ProvisioningFailed", What: "cannot be provisioned", Because: message}
 	}

@@ -39,7 +39,8 @@ func (e *engine) deployment(d *appsv1.Deployment) verdict {
 	return v
 }
 
-// rolloutConditions explains an incomplete Deployment whose ReplicaSets are healthy, missing or unknown.
+// rolloutConditions explains an incomplete rollout from the Deployment's status conditions. It is the fallback for when
+// no problem was found in the Deployment's ReplicaSets.
 func (e *engine) rolloutConditions(d *appsv1.Deployment) []finding {
 	f := finding{Reason: "RollingOut", Severity: explain.Progress, What: "is waiting for its pods to become available"}
 	for _, c := range d.Status.Conditions {
@@ -141,7 +142,8 @@ func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
 	f := finding{Reason: "NoEligibleNodes", Severity: e.settled(d, explain.Warning), What: "runs on no node"}
 	eligible, known := e.eligibleNodes(spec)
 	switch taints := blockingTaints(spec, eligible); {
-	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows): // Helm charts often include a Windows DaemonSet
+	// Helm charts often include a DaemonSet for Windows nodes, so do not warn that it has no pods.
+	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows):
 		f.Severity, f.Because = explain.Info, "it is for Windows nodes"
 	case known && len(eligible) == 0:
 		f.Severity, f.Because, f.Remedy = explain.Warning, unmatchedNodes(spec), labelANode

@@ -24,7 +24,7 @@ func TestCutPort(t *testing.T) {
 }
 
 // An ipBlock may match the client's address in only one IP family.
-func TestConnectionOfBothFamilies(t *testing.T) {
+func TestDualStackConnection(t *testing.T) {
 	peer := func(name string, ips ...string) policy.Peer {
 		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name), Labels: map[string]string{"app": name}}}
 		for _, ip := range ips {

@@ -19,7 +19,7 @@ import (
 
 // cutPort separates an endpoint from its port, if it has one.
 func cutPort(to string) (end, port string) {
-	if _, err := netip.ParseAddr(to); err == nil { // IPv6 addresses have colons too
+	if _, err := netip.ParseAddr(to); err == nil { // a bare IP address; do not split an IPv6 address at its colons
 		return to, ""
 	}
 	i := strings.LastIndex(to, ":")
@@ -74,7 +74,7 @@ func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr)
 
 var protocolNumbers = map[string]uint8{"": unix.IPPROTO_TCP, "TCP": unix.IPPROTO_TCP, "UDP": unix.IPPROTO_UDP, "SCTP": unix.IPPROTO_SCTP}
 
-// port parses 53, 53/udp, or the name of a container's port. "" is any port.
+// port parses a port argument such as "53", "53/udp" or the name of a container port. An empty string means any port.
 func (e endpoint) port(text string) (policy.Port, error) {
 	number, protocol, _ := strings.Cut(text, "/")
 	p := policy.Port{Protocol: protocolNumbers[strings.ToUpper(protocol)]}

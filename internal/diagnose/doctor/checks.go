@@ -26,10 +26,11 @@ type Config struct {
 	APIPort int  // port that must be free; 0 skips the check
 	// Programs returns an error if a binary that proa runs is missing. If nil, the check is skipped.
 	Programs func() error
-	// PodNetwork returns an error if pods cannot open the connections they need. It is nil, and the check is skipped,
-	// if no node is running.
+	// PodNetwork returns an error if pods cannot open the connections they need. If no node is running, the field is
+	// nil and the check is skipped.
 	PodNetwork func() error
-	// Node returns the problem that the running node reports, with its remedy. It is nil if no node is running.
+	// Node returns the problem that the running node reports, with a suggested fix. The field is nil if no node is
+	// running.
 	Node func() error
 }
 
@@ -131,8 +132,9 @@ func controllers() error {
 	return err
 }
 
-// memoryDisabled reports whether the memory controller is disabled, according to the kernel command line or, on kernels
-// that list cgroup v2 controllers there, /proc/cgroups.
+// memoryDisabled reports whether the memory cgroup controller is disabled. Its arguments are the contents of
+// /proc/cgroups and the kernel command line. It checks both, because not all kernels list cgroup v2 controllers in
+// /proc/cgroups.
 func memoryDisabled(known, commandLine string) bool {
 	for line := range strings.Lines(known) {
 		if f := strings.Fields(line); len(f) == 4 && f[0] == "memory" && f[3] == "0" {

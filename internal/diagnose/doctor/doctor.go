@@ -17,7 +17,8 @@ type Check struct {
 	// Gate means that later checks are skipped when this one fails, because they would fail
 	// for the same reason.
 	Gate bool
-	// Without describes what does not work if the check fails. If it is empty, a failure is fatal.
+	// The Without field describes the consequence of a failed check, such as "API writes and image pulls fail". If it
+	// is empty, a failure is fatal.
 	Without string
 }
 

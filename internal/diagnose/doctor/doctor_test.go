@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestThisMachineIsFit(t *testing.T) {
+func TestThisHostPassesChecks(t *testing.T) {
 	for _, p := range Run(Checks(Config{DataDir: filepath.Join(t.TempDir(), "not", "yet", "made")})) {
 		if !p.Fatal() {
 			continue
@@ -19,7 +19,7 @@ func TestThisMachineIsFit(t *testing.T) {
 	}
 }
 
-func TestAPortInUseIsNamedWithItsRemedy(t *testing.T) {
+func TestPortInUseIsReportedWithRemedy(t *testing.T) {
 	l, err := net.Listen("tcp", ":0")
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestAPortInUseIsNamedWithItsRemedy(t *testing.T) {
 	}
 }
 
-func TestPrintSaysALineACheck(t *testing.T) {
+func TestPrintWritesOneLinePerCheck(t *testing.T) {
 	good := func() error { return nil }
 	bad := func() error { return errors.New("it broke") }
 	for name, c := range map[string]struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// Minimum free disk space in bytes: what a new cluster with a few images needs, and the threshold below which an
-// existing cluster stops writing.
+// Minimum free disk space, in bytes. minFreeNew is enough for a new cluster with a few images. Below minFreeExisting,
+// API writes and image pulls fail in an existing cluster.
 const (
 	minFreeNew      = 1 << 30
 	minFreeExisting = 64 << 20
@@ -43,7 +43,8 @@ func overlay(dataDir string) (err error) {
 		}
 	}
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", paths["lower"], paths["upper"], paths["work"])
-	// Without the volatile option (Linux 5.10), unmounting syncs the whole underlying file system.
+	// Mount with "volatile", so that unmounting does not sync the whole underlying file system. Kernels before Linux
+	// 5.10 reject that option, so retry without it.
 	if err = unix.Mount("overlay", paths["merged"], "overlay", 0, options+",volatile"); errors.Is(err, unix.EINVAL) {
 		err = unix.Mount("overlay", paths["merged"], "overlay", 0, options)
 	}
@@ -55,11 +56,12 @@ func overlay(dataDir string) (err error) {
 	return unix.Unmount(paths["merged"], unix.MNT_DETACH)
 }
 
-// probePrefix begins the name of the directory for the test mount. It contains the creator's PID.
+// probePrefix is the name prefix of the temporary directory for the overlayfs test mount. The %d is the PID of the
+// process that creates it.
 const probePrefix = ".proa-doctor-%d-"
 
-// removeStaleProbes removes the test mounts of killed processes, because `proa up` refuses to create a cluster in a
-// directory with unknown files.
+// removeStaleProbes removes the overlayfs test directories that killed processes left in dataDir. Such leftovers would
+// block `proa up`, which does not create a cluster in a directory that contains unknown files.
 func removeStaleProbes(dataDir string) {
 	entries, _ := os.ReadDir(dataDir) // the directory need not exist
 	for _, e := range entries {
@@ -69,7 +71,8 @@ func removeStaleProbes(dataDir string) {
 		}
 		dir := filepath.Join(dataDir, e.Name())
 		_ = unix.Unmount(filepath.Join(dir, "merged"), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // fails if nothing is mounted
-		_ = tree.Remove(dir)                                                                 // `proa up` reports a directory that remains
+		// Ignore errors. If the directory remains, `proa up` reports it.
+		_ = tree.Remove(dir)
 	}
 }
 

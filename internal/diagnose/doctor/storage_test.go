@@ -20,7 +20,7 @@ func mountAt(t *testing.T, dir, kind, options string) string {
 	return dir
 }
 
-func TestAContainerWithoutAVolumeIsToldToMountOne(t *testing.T) {
+func TestRemedyInContainerSuggestsMountingAVolume(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"lower", "upper", "work"} {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
@@ -55,7 +55,7 @@ func TestADiskTooFullForPodsIsReported(t *testing.T) {
 	}
 }
 
-func TestSudoGetsThePathOfABinaryThatItMayNotFind(t *testing.T) {
+func TestSudoRemedyUsesFullPathWhenNeeded(t *testing.T) {
 	if local, packaged := sudoRemedy("/usr/local/bin/proa"), sudoRemedy("/usr/bin/proa"); !strings.Contains(local, "sudo /usr/local/bin/proa") || strings.Contains(packaged, "/") {
 		t.Errorf("remedies: %q and %q", local, packaged)
 	}

@@ -8,8 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// knownReasons maps the reasons of findings to remedies. The first match is used; $1 and so
-// on are replaced by the submatches.
+// knownReasons maps error message patterns to suggested fixes. The first matching pattern is used. In the fix, $1, $2
+// and so on are replaced by the pattern's submatches.
 var knownReasons = []struct {
 	reason *regexp.Regexp
 	remedy string

@@ -14,7 +14,7 @@ type axis struct {
 	width   int
 }
 
-// quantum is the unit of the logarithmic scale.
+// quantum scales the logarithmic time axis: an interval d gets a width proportional to log2(1 + d/quantum).
 const quantum = 20 * time.Millisecond
 
 func newAxis(from, to time.Time, events []time.Time, width int) axis {

@@ -27,7 +27,7 @@ var symbols = []symbol{
 	{"postStart", '▚', 'h', purple, "hook"},
 	{"preStop", '▚', 'h', purple, "hook"},
 	{"stop", '▓', 'x', red, "stopping"},
-	// Pod-level spans.
+	// Steps that apply to the whole pod rather than to one container.
 	{"cgroup", '▒', ':', blue, ""},
 	{"volumes", '▒', ':', blue, ""},
 	{"devices", '▒', ':', blue, ""},
@@ -137,7 +137,7 @@ func (c *chart) draw(s control.Span, l symbol) {
 	case l.kind == "phase":
 		l = phaseSymbols[s.Note]
 	case s.Lane == "" && l.kind != "resize":
-		return // already covered by the phase spans
+		return // the pod's row shows its phases instead of these individual steps
 	case s.Lane != "":
 		c.use(l)
 	}

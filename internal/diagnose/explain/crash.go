@@ -20,7 +20,9 @@ func WantedLogs(pod *v1.Pod, now time.Time) map[string]bool {
 		case restartedRecently(s, now):
 			previous[s.Name] = true
 		case !s.Ready && (s.State.Running != nil || lastExit(s) != nil):
-			previous[s.Name] = false // for a waiting container, the node returns the last instance's log anyway
+			// Request the current log. That also works for a container that is waiting to restart, for which the node
+			// returns the log of the last run.
+			previous[s.Name] = false
 		}
 	}
 	return previous
@@ -52,7 +54,7 @@ func describeExit(t *v1.ContainerStateTerminated) string {
 // stopCodes are exit codes that may result from a node shutdown or reboot rather than a crash.
 var stopCodes = []int32{0, 137, 143, 255}
 
-// restarts explains crashed containers that are not in back-off at this moment.
+// restarts returns findings for containers that have crashed but are not currently in CrashLoopBackOff.
 func (a *Report) restarts() (out []Finding) {
 	if a.Pod.DeletionTimestamp != nil || a.Pod.Status.Phase == v1.PodSucceeded || a.Pod.Status.Phase == v1.PodFailed {
 		return nil
@@ -104,7 +106,8 @@ func (a *Report) explainExit(f *Finding) {
 		return
 	}
 	decision := a.killDecision(c.Name, exit)
-	if f.Reason == ProbeKill { // the container is still being stopped
+	// The container failed a probe but has not exited yet, so take the reason for the kill from the finding.
+	if f.Reason == ProbeKill {
 		decision = f.Because
 	}
 	switch {

@@ -22,7 +22,7 @@ type Diagnosis struct {
 	Unchecked []Unchecked `json:"unchecked,omitempty"`
 }
 
-// Unchecked is a set of sources that were unavailable for the same reason.
+// Unchecked lists data that the diagnosis could not read, and the reason why.
 type Unchecked struct {
 	What    []string `json:"what"`
 	Because string   `json:"because"`

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-func TestNoTextOfAPodControlsTheTerminal(t *testing.T) {
+func TestTerminalControlSequencesInPodTextAreEscaped(t *testing.T) {
 	const text = "\x1b[2J\r\nforged\u009b"
 	a := Report{
 		Pod:      &v1.Pod{Status: v1.PodStatus{Phase: text}},

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Finding is a reason why an object does not work, or how a pod ended.
+// Finding is one result of a diagnosis. It describes why an object does not work, or how a pod terminated.
 type Finding struct {
 	Object   Ref       `json:"object,omitzero"`   // the object at fault; in a pod's Report, zero means the pod itself
 	Subject  string    `json:"subject,omitempty"` // container name, or "" for the whole object
@@ -75,7 +75,7 @@ const (
 	Error    Severity = "error"    // something does not work
 	Warning  Severity = "warning"  // probably a mistake, but it may be intended
 	Progress Severity = "progress" // expected to resolve without action
-	Info     Severity = "info"     // intended; shown only for an object that the user names
+	Info     Severity = "info"     // not a problem; shown only if the user asks about that object
 )
 
 var (
@@ -93,7 +93,8 @@ func Sort(findings []Finding) {
 // Patience is how long a controller or a starting process may take before the wait counts as a problem.
 const Patience = 10 * time.Second
 
-// After returns Progress until a state has lasted for the given time, and the given severity from then on.
+// After applies a grace period to a severity. It returns Progress if the start time (since) is zero or less than wait
+// ago, and the given severity otherwise.
 func After(wait time.Duration, since, now time.Time, severity Severity) Severity {
 	if since.IsZero() || now.Sub(since) < wait {
 		return Progress

@@ -18,8 +18,8 @@ func pullFailed(s v1.ContainerStatus) bool {
 	return w != nil && (strings.Contains(w.Reason, "Image") || w.Reason == "RegistryUnavailable")
 }
 
-// compareImages extends a pull failure finding if the node already has the image or a similarly named image. It keeps
-// the advice for fixing the pull, because the user may really want the registry's image.
+// compareImages adds a hint to a failed image pull if the node already has that image, or an image with a similar name.
+// The advice for fixing the pull is kept, in case the user does want the image from the registry.
 func (a *Report) compareImages(f *Finding) {
 	c := container(a.Pod, f.Subject)
 	if c == nil {

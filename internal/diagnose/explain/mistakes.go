@@ -14,7 +14,8 @@ import (
 var (
 	execFailed    = regexp.MustCompile(`exec: ("(?:[^"\\]|\\.)*"): .*(permission denied|not found in \$PATH|no such file or directory)`)
 	mountMismatch = regexp.MustCompile(`error mounting .* to rootfs at "([^"]+)".*not a directory`)
-	// The runtime logs this error only after finding the command, so the missing file must be the interpreter.
+	// noInterpreter matches the error for a command whose interpreter is missing. The runtime logs this error only
+	// after it has found the command itself, so "no such file" must refer to the interpreter.
 	noInterpreter = regexp.MustCompile(`^exec (\S+): no such file or directory$`)
 	wrongFormat   = regexp.MustCompile(`^exec \S+: exec format error$`)
 	// These patterns cover the error formats of C and Go programs, nginx, Python and Node.js.
@@ -122,7 +123,7 @@ func volumeAt(p *v1.Pod, c *v1.Container, file string) (volume *v1.Volume, readO
 	return nil, false
 }
 
-// isProjected reports whether the node writes a volume's files from API objects.
+// isProjected reports whether v is a ConfigMap, Secret, projected or downward API volume.
 func isProjected(v *v1.Volume) bool {
 	return v.ConfigMap != nil || v.Secret != nil || v.Projected != nil || v.DownwardAPI != nil
 }

@@ -38,7 +38,7 @@ type Node struct {
 	Taints []v1.Taint `json:"taints,omitempty"`
 }
 
-// Find sets Findings, the most important first.
+// Find diagnoses the pod and stores the results in a.Findings, most severe first.
 func (a *Report) Find() {
 	a.Findings = []Finding{}
 	if a.Pod != nil {
@@ -162,7 +162,8 @@ func joinReason(reason, message string) string {
 	return reason + ": " + message
 }
 
-// informativeReason returns "" for reasons that only repeat the exit code.
+// informativeReason returns a container's termination reason, or "" for the generic reasons "Error" and "Completed",
+// which add nothing to the exit code.
 func informativeReason(reason string) string {
 	if reason == "Error" || reason == "Completed" {
 		return ""
@@ -197,7 +198,7 @@ func resizes(pod *v1.Pod) []Finding {
 	return out
 }
 
-// withoutNode explains a bound pod for which its node returned no explanation.
+// withoutNode returns a finding if the pod is bound to a node, but that node reported nothing about the pod (e is nil).
 func withoutNode(pod *v1.Pod, e *control.Explanation) []Finding {
 	if pod.Spec.NodeName == "" || e != nil {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// unready explains which probe is keeping each running container from becoming ready.
+// unready returns a finding for each running container that has not passed its startup or readiness probe.
 func (a *Report) unready() (out []Finding) {
 	if a.Pod.Status.Phase != v1.PodRunning && a.Pod.Status.Phase != v1.PodPending {
 		return nil
@@ -34,7 +34,8 @@ func (a *Report) unready() (out []Finding) {
 		if failed {
 			a.checkProbePort(&f, c, probe)
 		}
-		// Only readiness failures become errors. Startup probe failures are normal until the node kills the container.
+		// Report a failing readiness probe as an error after a grace period. Do not do so for a startup probe, which is
+		// expected to fail while the container is starting.
 		if kind == "Readiness" && (failed || a.Explanation == nil) && a.Pod.DeletionTimestamp == nil {
 			firstResult := (time.Duration(probe.InitialDelaySeconds) + time.Duration(probe.PeriodSeconds)) * time.Second
 			f.Severity = After(firstResult+Patience, s.State.Running.StartedAt.Time, a.Now, Error)
@@ -44,7 +45,8 @@ func (a *Report) unready() (out []Finding) {
 	return out
 }
 
-// probed describes a probe that has not passed, and reports whether an attempt is known to have failed.
+// probed returns the finding for a container that has not passed a probe. The boolean result is true if the node
+// reported a failed attempt, and false if no result is known.
 func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Explanation) (f Finding, failed bool) {
 	f = Finding{Subject: s.Name, Reason: NotReady, Severity: Progress, What: "is not ready", Since: s.State.Running.StartedAt.Time, Remedy: probeRequirement(probe, kind)}
 	if kind == "Startup" {
@@ -128,8 +130,8 @@ func ResolvePort(port intstr.IntOrString, protocol v1.Protocol, containers ...v1
 	return 0
 }
 
-// CheckPort reports whether a port is known to be closed on the pod's IP address. If so, the finding has Reason,
-// Because and Remedy set. The field argument describes the setting that refers to the port.
+// CheckPort reports whether a port is known to be closed on the pod's IP address. If so, it also returns a finding with
+// the Reason, Because and Remedy fields set. The field argument names the setting that the user should correct.
 func CheckPort(listeners control.Listeners, protocol v1.Protocol, port int32, field string) (f Finding, closed bool) {
 	sockets, known := listeners[string(protocol)]
 	var loopback netip.AddrPort

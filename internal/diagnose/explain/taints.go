@@ -9,8 +9,8 @@ import (
 
 const freeDiskSpace = "free disk space on the node, or lower evictionHard in its settings; `proa doctor` on the node shows the free space"
 
-// conditionTaints describes the taints that reflect node conditions. Their remedies fix the node, because a toleration
-// would not make the pod run.
+// conditionTaints describes the taints that reflect node conditions, such as disk pressure. The suggested remedy is
+// always to fix the node, because adding a toleration would not make the pod run.
 var conditionTaints = map[string]struct{ meaning, remedy string }{
 	v1.TaintNodeDiskPressure:       {"is low on disk space", freeDiskSpace},
 	v1.TaintNodeMemoryPressure:     {"is low on memory", "free memory on the node; until then it accepts only pods with resource requests"},

@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// waits returns what the node agent is waiting for. Without a report from the node, it derives the waits from the pod's
-// status.
+// waits returns the conditions that the pod is waiting for, as reported by its node. If the node sent no report, they
+// are derived from the container statuses.
 func (a *Report) waits() (waits []control.Wait) {
 	if e := a.Explanation; e != nil {
 		if e.GoneAt.IsZero() {
@@ -28,7 +28,8 @@ func (a *Report) waits() (waits []control.Wait) {
 	return waits
 }
 
-// waitOfStatus describes a waiting container in the same format as the node agent's control.Wait messages.
+// waitOfStatus describes what a container is waiting for, based on its status. It uses the same wording as the node
+// does in control.Wait.For.
 func waitOfStatus(s v1.ContainerStatus) string {
 	w := s.State.Waiting
 	switch exit := lastExit(s); {
@@ -42,8 +43,8 @@ func waitOfStatus(s v1.ContainerStatus) string {
 	return "the container to start: " + joinReason(w.Reason, w.Message)
 }
 
-// failedWaits maps message prefixes to finding reasons, for waits that are caused by a failure. The first match is
-// used.
+// failedWaits identifies pods that are waiting because something failed. It maps a prefix of the node's "waiting for"
+// message to a Finding.Reason. The first match is used.
 var failedWaits = []struct{ prefix, reason string }{
 	{"back-off", Crash},
 	{"another attempt to pull", ImagePull},
@@ -54,8 +55,8 @@ var failedWaits = []struct{ prefix, reason string }{
 	{"finalizers", Finalizer},
 }
 
-// waiting converts a condition that the node agent is waiting for to a Finding. Any text after a colon in w.For becomes
-// the Because field.
+// waiting converts a node's "waiting for" message to a Finding. It splits a message of the form "summary: details" into
+// Finding.What and Finding.Because.
 func (a *Report) waiting(w control.Wait) Finding {
 	what, why, _ := strings.Cut(w.For, ", which failed: ")
 	if why == "" {

@@ -14,7 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// Why writes the report as text. The limit argument caps the number of recent node decisions shown.
+// Why writes the report as the text output of `proa why`. The limit argument caps how many entries of the node's recent
+// log for the pod are shown.
 func (a *Report) Why(w io.Writer, s Style, now time.Time, limit int) {
 	fmt.Fprintln(w, s.paint(bold, printable.Line(a.headline(now))))
 	for _, f := range a.Findings {

@@ -35,15 +35,16 @@ type Checker struct{ mu sync.Mutex }
 // connectTimeout limits one connection attempt. It allows for Linux's SYN retransmissions after 1 s and 3 s.
 const connectTimeout = 4 * time.Second
 
-// Run attaches two network namespaces to the pod network and tries the connections that pods need. The error lists the
-// failed connections and the firewall chains that may be responsible. Run is safe alongside running pods, and no
-// NetworkPolicy applies to it.
+// Run attaches two network namespaces to the pod network and tests the connections that pods need. The returned error
+// lists the failed connections and the firewall chains that may be responsible. The test does not disturb running pods,
+// and its traffic is not subject to NetworkPolicies.
 func (c *Checker) Run(ctx context.Context, network Network, saved config.Cluster, filter *packetfilter.Filter) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var pods [2]testPod
 	for i := range pods {
-		// Fixed sandbox names let the next check reuse anything left behind by an interrupted check.
+		// Use the same sandbox IDs every time. If a check is interrupted, the next check reuses its attachments instead
+		// of leaking them.
 		detach, err := pods[i].attach(ctx, network, fmt.Sprintf("network-check-%d", i))
 		if err != nil {
 			return err

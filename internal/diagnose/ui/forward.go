@@ -11,8 +11,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// forwarded matches the API paths that the page uses: collections, objects and logs. Responses of other subresources,
-// such as pod content behind `proxy`, must not be served from the page's origin.
+// forwarded matches the API paths that are proxied for the dashboard: collections, objects and pod logs. Other
+// subresources are excluded. For example, pods/proxy would serve content that a pod controls from the dashboard's
+// origin.
 var forwarded = regexp.MustCompile(`^/(api/v1|apis/[a-z0-9.-]+/[a-z0-9]+)(/namespaces/[a-z0-9-]+)?/[a-z0-9]+(/[A-Za-z0-9.:_-]+)?$|^/api/v1/namespaces/[a-z0-9-]+/pods/[a-z0-9.-]+/log$`)
 
 // forwardedHeaders are the browser headers passed to the API server. The cookie and any headers that identify a user

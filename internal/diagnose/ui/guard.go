@@ -14,9 +14,9 @@ const cookieName = "proa-ui"
 
 // guard admits only the browser that presented the token, and only requests from the page itself.
 //
-// Cookies are not isolated by port, so the browser would send ours to every other server on this host, such as a pod
-// behind `kubectl port-forward`. The page is therefore served under a random path, and the cookie is scoped to that
-// path.
+// The page is served under a random path, and the session cookie is scoped to that path. Cookies are not isolated by
+// port, so the browser would otherwise send the cookie to every other server on this host, such as a pod behind
+// `kubectl port-forward`.
 type guard struct {
 	path   string // the page's path, with leading and trailing slashes
 	token  string
@@ -109,8 +109,9 @@ func (g *guard) redeem(token string) bool {
 
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// enter sends the browser to the page without the token. It uses a meta refresh because, after an HTTP redirect, the
-// browser would still treat the request as cross-site and withhold the SameSite cookie.
+// enter redirects the browser from the login URL, which contains the token, to the dashboard. It uses a meta refresh
+// instead of an HTTP redirect. After an HTTP redirect, the browser would still treat the request as cross-site and
+// would not send the SameSite cookie.
 func (g *guard) enter(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	fmt.Fprintf(w, "<!doctype html><link rel=icon href=icon.svg><meta http-equiv=refresh content=\"0;url=%s\"><title>proa</title>", g.path)

@@ -85,7 +85,7 @@ func ask(t *testing.T, method, url string, changes ...alter) (int, http.Header, 
 	return resp.StatusCode, resp.Header, string(body)
 }
 
-func TestTokenIsGoodOnce(t *testing.T) {
+func TestTokenIsSingleUse(t *testing.T) {
 	s, page, _ := start(t)
 	open := page.URL + s.guard.path + "?token="
 	if code, _, _ := ask(t, "GET", open+"wrong"); code != http.StatusForbidden {
@@ -108,7 +108,7 @@ func TestTokenIsGoodOnce(t *testing.T) {
 	}
 }
 
-func TestOtherSitesAreRefused(t *testing.T) {
+func TestCrossSiteRequestsAreRejected(t *testing.T) {
 	s, page, _ := start(t)
 	host := func(name string) alter { return func(r *http.Request) { r.Host = name } }
 	base, pods := s.guard.path, s.guard.path+"api/api/v1/pods"
@@ -140,7 +140,7 @@ func TestOtherSitesAreRefused(t *testing.T) {
 	}
 }
 
-func TestWhatIsForwarded(t *testing.T) {
+func TestForwardedRequests(t *testing.T) {
 	s, page, api := start(t)
 	base := page.URL + s.guard.path + "api"
 	for path, want := range map[string]int{

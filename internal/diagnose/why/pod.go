@@ -148,7 +148,7 @@ func addTaints(ctx context.Context, a *connect.Cluster, pod *v1.Pod, nodes []exp
 	}
 	list, err := a.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return // report the scheduler's reasons without the taints
+		return // ignore the error: the taints are only an optional detail
 	}
 	taints := map[string][]v1.Taint{}
 	for i := range list.Items {

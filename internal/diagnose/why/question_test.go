@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestKindsAreNamedAsForKubectl(t *testing.T) {
+func TestKindNamesResolveAsInKubectl(t *testing.T) {
 	c := catalog{
 		{Name: "services", Kind: "Service", Version: "v1", ShortNames: []string{"svc"}},
 		{Name: "services", Kind: "Service", Group: "serving.knative.dev", Version: "v1", ShortNames: []string{"ksvc"}},

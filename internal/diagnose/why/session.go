@@ -25,8 +25,8 @@ import (
 const (
 	readTimeout   = 20 * time.Second
 	parallelReads = 16
-	// maxPodQueries limits how many pod reports one diagnosis requests, and likewise how many lists of listening
-	// sockets.
+	// maxPodQueries limits how many pods one diagnosis queries the nodes about. The limit applies separately to queries
+	// for pod reports and to queries for listening sockets.
 	maxPodQueries = 300
 )
 
@@ -40,7 +40,7 @@ type session struct {
 	lists              sets.Set[cause.List]
 	reports, listeners sets.Set[types.UID]
 
-	mu         sync.Mutex // guards the fields below during concurrent reads
+	mu         sync.Mutex // guards the fields below, which concurrent fetches update
 	snapshot   *cause.Snapshot
 	listErrors map[cause.List]error
 	nodeErrors map[string]error
@@ -86,7 +86,8 @@ func settle[T any](ctx context.Context, s *session, decide func(*cause.Snapshot)
 	}
 }
 
-// readsFor returns the next reads. Lists come first, because they may show that a node is down and need not be queried.
+// readsFor returns functions that fetch the next batch of needed data. API list requests are made before any node is
+// queried, because their results may show that a node is down.
 func (s *session) readsFor(ctx context.Context, needs cause.Needs) (reads []func()) {
 	for l := range needs.Lists {
 		if !s.lists.Has(l) {
@@ -163,7 +164,8 @@ func (s *session) readListeners(ctx context.Context, p *v1.Pod) (err error) {
 	return err
 }
 
-// diagnose is like settle, but also lists the data that could not be fetched in the result's Unchecked field.
+// diagnose runs the decide callback and fetches the data that it requests, until it needs nothing more. Data that could
+// not be fetched is listed in the result's Unchecked field.
 func (s *session) diagnose(ctx context.Context, decide func(*cause.Snapshot) (*explain.Diagnosis, cause.Needs)) (*explain.Diagnosis, error) {
 	d, needs := settle(ctx, s, decide)
 	byReason := map[string][]string{}

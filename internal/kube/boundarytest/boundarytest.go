@@ -63,8 +63,8 @@ func allocated(fn func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// maxAllocation is the most memory, in bytes, that a function passed to Bounded may allocate. It is ample for a burst of
-// small pods, but catches code that allocates even one pointer for each of ten million replicas.
+// maxAllocation is how many bytes a function passed to Bounded may allocate. The limit is high enough to create a batch
+// of small pods. It is low enough to catch per-replica allocations: ten million pointers already exceed it.
 const maxAllocation = 16 << 20
 
 // Bounded runs fn, and fails the test if it allocates more than maxAllocation.

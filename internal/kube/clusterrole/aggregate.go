@@ -1,4 +1,5 @@
-// Package clusterrole computes the rules of aggregated ClusterRoles, for the default roles and for the controller.
+// Package clusterrole computes the rules of aggregated ClusterRoles. It is used by the API server, for the default
+// roles, and by the ClusterRole aggregation controller.
 package clusterrole
 
 import (

@@ -34,8 +34,8 @@ func end(call *Call) {
 	delete(active.calls, call)
 }
 
-// Active returns the in-progress calls, oldest first, so that a watchdog can report the likely cause of a hang or of
-// memory growth. It never blocks on those calls.
+// Active returns the calls to Run and Do that are in progress, oldest first, without waiting for them. A watchdog uses
+// the result to report the likely cause of a hang or of memory growth.
 func Active() []Call {
 	active.Lock()
 	calls := make([]Call, 0, len(active.calls))

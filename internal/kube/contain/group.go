@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Group is like sync.WaitGroup, for goroutines started under Run or Do. If a goroutine panics, Wait re-panics in the
-// calling goroutine, where the enclosing Run recovers and reports it.
+// Group is like sync.WaitGroup, but propagates panics: if a goroutine panics, Wait re-panics in the calling goroutine.
+// Use it inside a function passed to Run or Do, which then recovers and reports the panic.
 type Group struct {
 	running sync.WaitGroup
 	first   atomic.Pointer[string]

@@ -19,10 +19,9 @@ const (
 	// running before the delay expires.
 	delay = 50 * time.Millisecond
 
-	// A broadcaster caches the last 4,096 events indefinitely to count repetitions. That cache holds about 100,000
-	// small objects, which keep the Go runtime from releasing memory after a burst. The sink therefore drops the cache
-	// once at least minBurst events are followed by quietPeriod without any. As a side effect, repetition counts start
-	// over.
+	// The sink drops client-go's event cache after a burst of at least minBurst events, once no event has arrived for
+	// quietPeriod. client-go keeps the last 4,096 events indefinitely to count repeats. They make up about 100,000
+	// small objects, which keep the Go runtime from releasing memory. Dropping the cache resets the repeat counts.
 	minBurst    = 1000
 	quietPeriod = 5 * time.Minute
 )

@@ -78,7 +78,7 @@ func TestOnlyNormalEventsAreDelayed(t *testing.T) {
 	})
 }
 
-func TestABurstIsForgotten(t *testing.T) {
+func TestEventCacheIsDroppedAfterBurst(t *testing.T) {
 	for _, c := range []struct {
 		events   int
 		quiet    time.Duration

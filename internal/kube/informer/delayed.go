@@ -7,8 +7,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Delayed is a factory whose informers postpone AddEventHandler until a channel is closed. A handler then sees the objects
-// that exist at that time, and none that were deleted meanwhile.
+// Delayed is a Factory whose informers do not register event handlers until the Until channel is closed. Handlers
+// therefore never see objects that were deleted before that point.
 type Delayed struct {
 	Factory
 	Until  <-chan struct{}

@@ -16,7 +16,7 @@ type handlerGroup struct {
 
 var _ cache.ResourceEventHandler = (*handlerGroup)(nil)
 
-// groupMember is the registration of a handler in a group.
+// groupMember is one event handler in a handlerGroup. It also serves as that handler's registration handle.
 type groupMember struct {
 	cache.ResourceEventHandlerRegistration
 	handler cache.ResourceEventHandler

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/selectors"
 )
 
-// selected is the name of an index of objects that have a label selector. The key is one label that
-// the selector requires.
+// selected is the name of an informer index for objects that have a label selector, such as Services. Each object is
+// indexed under one of the labels that its selector requires.
 const selected = "selected"
 
 // Selecting returns a function that finds the informer's objects, such as Services, whose selector matches a pod's

@@ -9,11 +9,12 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Term wraps a Factory for one run of a component, such as a leadership term, that ends before the informers stop.
-// Close removes the event handlers that the component added. Only one component at a time may add the same indexers.
+// Term wraps a Factory for a component that stops before the shared informers do, such as a controller that runs for
+// one leadership term. Close removes the event handlers that the component added. Two components must not add the same
+// indexers at the same time.
 //
-// Handlers added to an informer before Start share one listener, since each listener costs two goroutines and 18 kB.
-// After Start they are called sequentially, so a handler must not block waiting for another handler.
+// All handlers added to an informer before Start share one client-go listener, because each listener costs two
+// goroutines and 18 kB. These handlers are called sequentially, so a handler must not block waiting for another.
 type Term struct {
 	Factory
 

@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// TestTermsFollowOneAnother uses the same informers for two runs of a component.
-func TestTermsFollowOneAnother(t *testing.T) {
+// TestConsecutiveTerms uses the same informers for two runs of a component.
+func TestConsecutiveTerms(t *testing.T) {
 	shared := New(fake.NewClientset(&v1.Pod{}))
 	for range 2 {
 		own := NewTerm(shared)

@@ -36,7 +36,8 @@ const (
 type Set struct {
 	Config *rest.Config
 	Client kubernetes.Interface
-	// Client of the node's network services; on a worker node, it authenticates as a separate user.
+	// Services is the API client for the node's networking components. On a worker node, it authenticates as a
+	// different user than Client.
 	Services  kubernetes.Interface
 	Informers informer.Factory
 	Clock     clock.WithTicker

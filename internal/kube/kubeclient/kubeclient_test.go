@@ -16,8 +16,8 @@ func (f failOnWarning) HandleWarningHeaderWithContext(_ context.Context, _ int, 
 	f.t.Errorf("logged: %s", text)
 }
 
-// TestComponentsLogNoWarningsOfTheAPI lists a resource that is deprecated, as the deletion of a namespace does.
-func TestComponentsLogNoWarningsOfTheAPI(t *testing.T) {
+// TestComponentsDoNotLogAPIWarnings lists a resource that is deprecated, as the deletion of a namespace does.
+func TestComponentsDoNotLogAPIWarnings(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Warning", `299 - "v1 Endpoints is deprecated"`)
 		w.Header().Set("Content-Type", "application/json")

@@ -32,8 +32,8 @@ func StorageClass() *storagev1.StorageClass {
 	}
 }
 
-// Directory returns a local-path volume's directory under root, or "" for any other volume. It uses spec.local.path only
-// to recognize the volume, not to locate it, because that immutable field becomes stale if the data directory is moved.
+// Directory returns the directory of a local-path volume, root/<volume name>, or "" for any other volume. It does not
+// return spec.local.path, because that field is immutable and becomes stale if the data directory is moved.
 func Directory(volume *v1.PersistentVolume, root string) string {
 	local := volume.Spec.Local
 	if local == nil || volume.Annotations[storagehelpers.AnnDynamicallyProvisioned] != Provisioner ||

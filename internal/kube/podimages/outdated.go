@@ -16,7 +16,7 @@ type Loaded struct {
 // Obstacle is the reason why a pod that refers to an imported image is not running that image.
 type Obstacle int
 
-// The values of an Obstacle.
+// The reasons why a pod may not be running an imported image.
 const (
 	None         Obstacle = iota // the pod runs the image, is about to run it, or does not use it
 	NotRestarted                 // a container still runs an older image with the same tag

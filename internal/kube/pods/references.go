@@ -28,7 +28,8 @@ func ReferencedResource(p *v1.Pod) string {
 	return ""
 }
 
-// resourceOfVolume returns the resource type that a volume refers to, ignoring ConfigMaps and Secrets.
+// resourceOfVolume returns the API resource that a volume refers to, such as "persistentvolumeclaims", or "" if there
+// is none. It ignores ConfigMaps and Secrets.
 func resourceOfVolume(v *v1.Volume) string {
 	switch {
 	case v.CSI != nil:

@@ -27,7 +27,7 @@ func LongRunning(spec *v1.PodSpec) []v1.Container {
 // take precedence, then its restartPolicy, and then the pod's restartPolicy.
 func ShouldRestart(c *v1.Container, pod v1.RestartPolicy, exitCode int32) bool {
 	if _, ok := RestartRule(c, exitCode); ok {
-		return true // every rule action restarts the container
+		return true // a matching restartPolicyRule always restarts the container, whatever its action
 	}
 	switch RestartPolicy(c, pod) {
 	case v1.RestartPolicyNever:

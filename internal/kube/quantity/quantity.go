@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// maxMagnitude limits a quantity's order of magnitude, and is large enough for any float64. It applies to the value rather
-	// than the written exponent, so that the canonical form of an accepted quantity is also accepted.
+	// maxMagnitude limits a quantity's order of magnitude, and is large enough for any float64. The digits before the
+	// exponent count too: 1000e3 and 1e6 have the same magnitude. An accepted quantity is therefore still accepted
+	// after it is rewritten in canonical form.
 	maxMagnitude = 400
 	maxLength    = 512
 )

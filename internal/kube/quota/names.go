@@ -58,8 +58,9 @@ func MissingFromPod(p *v1.Pod, limited []v1.ResourceName) map[v1.ResourceName][]
 	return missing
 }
 
-// requiredField returns an accessor for the container's requests or limits, and the key that a CPU or memory quota
-// requires there. The accessor is nil for other resources, which containers need not set.
+// requiredField returns the container field that must be set when a quota limits the named resource. For example, for
+// limits.cpu it returns a getter for the container's limits, and the key "cpu". The getter is nil for resources other
+// than CPU and memory, which containers need not set.
 func requiredField(name v1.ResourceName) (list func(*v1.Container) v1.ResourceList, key v1.ResourceName) {
 	requests := func(c *v1.Container) v1.ResourceList { return c.Resources.Requests }
 	limits := func(c *v1.Container) v1.ResourceList { return c.Resources.Limits }

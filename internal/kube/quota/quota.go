@@ -74,7 +74,8 @@ func Service(s *v1.Service) v1.ResourceList {
 	return used
 }
 
-// Claim returns the usage of a claim, with its storage both in total and for its class.
+// Claim returns the quota usage of a PersistentVolumeClaim. The claim counts against both the overall quotas and the
+// quotas for its StorageClass.
 func Claim(c *v1.PersistentVolumeClaim) v1.ResourceList {
 	used := v1.ResourceList{countPrefix + "persistentvolumeclaims": one(), v1.ResourcePersistentVolumeClaims: one()}
 	class := c.Annotations[v1.BetaStorageClassAnnotation]

@@ -17,8 +17,9 @@ import (
 
 const resourceClaimCount = countPrefix + "resourceclaims.resource.k8s.io"
 
-// ResourceClaims computes the quota usage of ResourceClaims. Devices count against their DeviceClass and its extended
-// resource. The fields are callbacks that look up related objects.
+// ResourceClaims computes the quota usage of ResourceClaims. A device counts against the quota for its DeviceClass, and
+// against the quota for any extended resource that the class provides. The fields are callbacks that look up related
+// objects.
 type ResourceClaims struct {
 	Classes func() ([]*resourceapi.DeviceClass, error)
 	Claims  func(namespace string) ([]*resourceapi.ResourceClaim, error)
@@ -42,14 +43,16 @@ func (r ResourceClaims) Counts(name v1.ResourceName) bool {
 	})
 }
 
-// implicitResource returns the quota name of a DeviceClass's implicit extended resource. As in upstream Kubernetes, claims
-// count against that resource only if the class also sets extendedResourceName.
+// implicitResource returns the quota name for deviceclass.resource.kubernetes.io/<class>, the extended resource that
+// every DeviceClass provides. As in upstream Kubernetes, claims count against this quota only if the class sets
+// spec.extendedResourceName.
 func implicitResource(class string) v1.ResourceName {
 	return v1.ResourceName(v1.ResourceImplicitExtendedClaimsPerClass + class)
 }
 
-// Usage returns a claim's quota usage, which is the maximum number of devices it may be allocated from each class. Devices
-// that the scheduler claims for a pod's extended resources are part of the pod's usage and are not counted again.
+// Usage returns a claim's quota usage: for each DeviceClass, the maximum number of devices that the claim can receive.
+// If the scheduler generated the claim for a pod's extended resources, the amounts already charged to that pod are not
+// counted again.
 func (r ResourceClaims) Usage(claim *resourceapi.ResourceClaim) (v1.ResourceList, error) {
 	classes, err := r.Classes()
 	if err != nil {

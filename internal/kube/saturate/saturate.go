@@ -99,8 +99,8 @@ func After(t time.Time, d time.Duration) time.Time {
 // Percent resolves a count or a percentage of total, such as maxSurge. It returns an error for nil, and for a string
 // that is not a percentage.
 func Percent[T Integer](value *intstr.IntOrString, total T, roundUp bool) (int32, error) {
-	// GetScaledValueFromIntOrPercent has an undefined result on overflow. To detect that case, first call it with a total of
-	// 1, which cannot overflow.
+	// GetScaledValueFromIntOrPercent does not detect overflow. Call it first with a total of 1, which is safe, and use
+	// that result to check whether the real total would overflow.
 	perUnit, err := intstr.GetScaledValueFromIntOrPercent(value, 1, false)
 	if err != nil || value.Type == intstr.Int {
 		return Int32(perUnit), err

@@ -1,7 +1,7 @@
 // Package selectors computes index keys for finding objects by label selector, or selectors by an object's labels.
 //
-// An index key combines a scope, such as a namespace, with one label. The scope alone is a catch-all key that matches
-// any labels. A scope must not contain a slash.
+// An index key combines a scope, such as a namespace, with one label. A key that consists of only the scope matches
+// every object in that scope. A scope must not contain a slash.
 package selectors
 
 import (
@@ -9,7 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 )
 
-// LabelKeys returns the index keys for an object with the given labels: the scope, and one key per label.
+// LabelKeys returns the index keys for an object with the given labels. There is one key per label, plus a catch-all
+// key for the object's scope, such as its namespace.
 func LabelKeys(scope string, set map[string]string) []string {
 	keys := append(make([]string, 0, len(set)+1), scope)
 	for name, value := range set {
@@ -18,8 +19,8 @@ func LabelKeys(scope string, set map[string]string) []string {
 	return keys
 }
 
-// RequiredKeys returns the index keys that an object must have to match the selector: one per exact-match requirement,
-// followed by the scope.
+// RequiredKeys returns the index keys that an object must have to match the selector. There is one key per key=value
+// requirement. The last key is the catch-all key for the scope, such as a namespace.
 func RequiredKeys(scope string, selector labels.Selector) (keys []string) {
 	requirements, _ := selector.Requirements()
 	for _, r := range requirements {

@@ -114,7 +114,7 @@ func TestAttachAndDetach(t *testing.T) {
 }
 
 // State left by a failed Attach, a crash or a reboot is cleaned up.
-func TestNothingIsLeft(t *testing.T) {
+func TestNoStateIsLeaked(t *testing.T) {
 	f := newFixture(t)
 	f.write(f.config.PluginDirs[0], "fail", "")
 	n := f.open()

@@ -1,7 +1,7 @@
 // Package cni attaches pods to the network with CNI plugins, as an alternative to internal/network/podnet.
 //
-// Its inputs are the plugin directories and a directory of network configurations. As in other container runtimes, the
-// first configuration by file name is used. Its outputs are whatever the plugins set up and the pod's addresses.
+// The package reads a directory of network configurations and, like other container runtimes, uses the first one by
+// file name. It runs that configuration's plugins from the plugin directories, and returns the pod's addresses.
 //
 // Each attached sandbox has a state file, written before the first plugin runs, so that an attachment interrupted by a
 // crash is torn down by the same plugins with the same configuration. The files survive a reboot, like the plugins' own

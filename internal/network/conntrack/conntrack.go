@@ -1,7 +1,8 @@
 // Package conntrack deletes stale UDP conntrack entries.
 //
-// UDP is connectionless, so the kernel pins a flow to the destination of its first packet. A client that keeps sending
-// from one socket would otherwise stay pinned to a deleted pod, or to having no endpoint, indefinitely.
+// The kernel sends all packets of a UDP flow to the destination that was chosen for the first packet, and the flow
+// lasts as long as the client keeps sending. Unless its entry is deleted, the client keeps sending to a deleted pod, or
+// never reaches an endpoint that was added later.
 package conntrack
 
 import (
@@ -19,10 +20,11 @@ import (
 // tries is the maximum number of attempts. A conntrack dump is incomplete, and fails, if flows change while it is read.
 const tries = 5
 
-// Flow is a conntrack entry's original destination and reply source.
+// Flow describes a conntrack entry. The To field is the destination before DNAT, and the Answer field is the source
+// address of replies.
 type Flow struct {
 	To     netip.AddrPort
-	ToNode bool // To is an address of this host
+	ToNode bool // true if the destination (the To field) is an address of this host
 	Answer netip.AddrPort
 }
 

@@ -26,7 +26,7 @@ type hostPort struct {
 	number      uint16
 }
 
-// hosts returns the hosts that n resolves to.
+// hosts resolves the query name n to the cluster IPs or the endpoints of Service s.
 func (z *Zone) hosts(n name, s *v1.Service) []host {
 	var all []host
 	if n.kind == endpointName || s.Spec.ClusterIP == v1.ClusterIPNone {
@@ -47,7 +47,8 @@ func (z *Zone) hosts(n name, s *v1.Service) []host {
 	return all
 }
 
-// selects filters ports by the port name and protocol in n. An empty name or protocol matches all ports.
+// selects returns the ports that match the port name and protocol in the query name n. If n omits the port name or the
+// protocol, any value matches.
 func (n name) selects(ports []hostPort) []hostPort {
 	return slices.DeleteFunc(ports, func(p hostPort) bool {
 		return n.port != "" && p.name != n.port || n.proto != "" && p.proto != n.proto
@@ -91,7 +92,7 @@ func (z *Zone) endpointHosts(slice *discovery.EndpointSlice, ports []hostPort) (
 		for _, text := range e.Addresses {
 			a, err := netip.ParseAddr(text)
 			if err != nil {
-				continue // an FQDN EndpointSlice
+				continue // not an IP address: the EndpointSlice has address type FQDN
 			}
 			label := cmp.Or(deref(e.Hostname, ""), addressLabel(a))
 			hosts = append(hosts, host{name: label + "." + service, addrs: []netip.Addr{a}, ports: ports})

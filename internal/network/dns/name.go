@@ -81,7 +81,7 @@ func parsePod(labels []string) name {
 		return name{kind: emptyNonTerminal}
 	case 1:
 		return name{kind: namespaceName, namespace: labels[0]}
-	case 2, 3, 4: // CoreDNS ignores up to two labels before the address
+	case 2, 3, 4: // ADDRESS.NAMESPACE; as in CoreDNS, up to two extra leading labels are ignored
 		if a, ok := parseAddressLabel(labels[n-2]); ok {
 			return name{kind: podName, namespace: labels[n-1], addr: a}
 		}
@@ -92,7 +92,8 @@ func parsePod(labels []string) name {
 // parseAddressLabel parses an address whose dots or colons are written as dashes.
 func parseAddressLabel(label string) (netip.Addr, bool) {
 	if strings.Trim(label, "0123456789abcdef-") != "" {
-		return netip.Addr{}, false // ParseAddr would accept an IPv6 zone suffix
+		// Reject other characters here, because ParseAddr would accept an IPv6 zone suffix such as "%eth0".
+		return netip.Addr{}, false
 	}
 	if a, err := netip.ParseAddr(strings.ReplaceAll(label, "-", ".")); err == nil {
 		return a, true

@@ -107,7 +107,7 @@ func describe(a Answer, ours bool) string {
 	return b.String()
 }
 
-func TestAddressLabelsReadBack(t *testing.T) {
+func TestAddressLabelsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.SampledFrom([]int{4, 16}).Draw(t, "bytes")
 		a, _ := netip.AddrFromSlice(rapid.SliceOfN(rapid.Byte(), n, n).Draw(t, "addr"))
@@ -128,7 +128,7 @@ func TestAddressLabelsReadBack(t *testing.T) {
 }
 
 // For any query, the response is about the queried name and can be packed.
-func TestAnyQuestionHasAnAnswer(t *testing.T) {
+func TestEveryQueryGetsAResponse(t *testing.T) {
 	z := testZone(t)
 	label := rapid.SampledFrom([]string{"web", "db", "db-0", "default", "svc", "pod", "cluster", "local", "_http", "_tcp", "alias", "loop", "10-42-0-6", "in-addr", "arpa", "7", "43", "10", ""})
 	rapid.Check(t, func(t *rapid.T) {

@@ -67,9 +67,11 @@ func (c Config) Validate() error {
 
 // Server answers on UDP and TCP.
 type Server struct {
-	zone             *Zone
-	clients          clients
-	ranges           atomic.Pointer[[]netip.Prefix] // if set, overrides the ranges in zone and clients
+	zone    *Zone
+	clients clients
+	// ranges holds the CIDRs from SetClusterRanges. If set, they replace the initial CIDRs in the zone and clients
+	// fields.
+	ranges           atomic.Pointer[[]netip.Prefix]
 	queries, lookups *semaphore.Weighted
 	synced           []cache.DoneChecker
 	forward          *forwarder
@@ -239,7 +241,8 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 	if found.ExternalAlias != "" {
 		reply.Authoritative = false
 		s.addUpstreamAnswer(reply, s.upstream(ctx, q, dns.Question{Name: found.ExternalAlias, Qtype: question.Qtype, Qclass: question.Qclass}))
-		reply.Rcode, reply.AuthenticatedData = dns.RcodeSuccess, false // as in CoreDNS, the alias exists even if its target does not resolve
+		// As in CoreDNS, return the CNAME with a success code even if its target does not resolve.
+		reply.Rcode, reply.AuthenticatedData = dns.RcodeSuccess, false
 		return reply
 	}
 	if len(reply.Answer) == 0 || reply.Rcode != dns.RcodeSuccess {

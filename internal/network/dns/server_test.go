@@ -152,7 +152,7 @@ func addressesIn(m *dns.Msg) (all []string) {
 
 var udp, tcp = dns.Client{Net: "udp"}, dns.Client{Net: "tcp"}
 
-func TestServerAnswersOnBothTransports(t *testing.T) {
+func TestServerRespondsOverUDPAndTCP(t *testing.T) {
 	server := serveTest(t)
 	for _, client := range []dns.Client{udp, tcp} {
 		a := ask(t, client, server, "A", "web.default.svc.cluster.local")
@@ -173,8 +173,8 @@ func TestServerAnswersOnBothTransports(t *testing.T) {
 	}
 }
 
-// TestServerRefusesOtherVersionsOfEDNS checks that a client learns which version it may use, for any name.
-func TestServerRefusesOtherVersionsOfEDNS(t *testing.T) {
+// TestServerRejectsUnsupportedEDNSVersions checks that a client learns which version it may use, for any name.
+func TestServerRejectsUnsupportedEDNSVersions(t *testing.T) {
 	up := serveElsewhere(t, "127.153.0.2")
 	server := serveTest(t, up.addr)
 	for _, name := range []string{"kubernetes.default.svc.cluster.local", "www.example.com"} {
@@ -207,7 +207,7 @@ func TestServerTruncatesToRequestedSize(t *testing.T) {
 	}
 }
 
-func TestServerForwardsAndRemembers(t *testing.T) {
+func TestServerForwardsAndCaches(t *testing.T) {
 	up := serveElsewhere(t, "127.153.0.2")
 	server := serveTest(t, up.addr)
 	for range 2 {
@@ -248,7 +248,7 @@ func TestClusterNamesAreNotForwarded(t *testing.T) {
 	}
 }
 
-func TestServerGoesOnToTheNextUpstream(t *testing.T) {
+func TestServerFailsOverToNextUpstream(t *testing.T) {
 	up := serveElsewhere(t, "127.153.0.2")
 	silent := netip.MustParseAddr("127.153.0.3") // nothing listens, so the connection is refused immediately
 	server := serveTest(t, silent, up.addr)

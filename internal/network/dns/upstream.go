@@ -15,7 +15,7 @@ const resolvConfPeriod = 2 * time.Second
 
 // upstreams are the resolvers in the node's resolv.conf.
 type upstreams struct {
-	path     string       // path of resolv.conf; its loopback nameservers are used too
+	path     string       // path of resolv.conf; nameservers on loopback addresses are allowed
 	excluded []netip.Addr // this server's own addresses, skipped to avoid forwarding loops
 
 	mu      sync.Mutex

@@ -1,6 +1,7 @@
 package nft
 
-// Constants shared by package podnet and by package packetfilter, which allows pod traffic through host firewalls.
+// Constants for the tunnels between nodes. Package podnet creates the tunnels, and package packetfilter allows their
+// traffic through host firewalls.
 const (
 	// VXLANPort is the IANA-assigned port. WireGuardPort is adjacent, so that one firewall rule covers both.
 	VXLANPort, WireGuardPort = 4789, 4790

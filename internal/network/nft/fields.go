@@ -14,7 +14,7 @@ import (
 )
 
 // firstRegister is the first of the kernel's 4-byte nftables registers (nf_tables.h). Concatenated fields are loaded
-// into consecutive registers. Each group of four also aliases one 16-byte register.
+// into consecutive registers. Each group of four registers can also be addressed as one 16-byte register.
 const firstRegister = unix.NFT_REG32_00
 
 // Family holds the parameters that differ between IPv4 and IPv6.
@@ -99,10 +99,10 @@ func load(fields []Field) (text string, exprs []expr.Any) {
 	return strings.Join(texts, " . "), exprs
 }
 
-// In matches a value in a range of addresses.
+// In matches packets whose address field f is within the prefix p.
 func (f Field) In(p netip.Prefix) Statement { return f.within(p, expr.CmpOpEq, " ") }
 
-// NotIn matches a value outside of a range of addresses.
+// NotIn matches packets whose address field f is outside the prefix p.
 func (f Field) NotIn(p netip.Prefix) Statement { return f.within(p, expr.CmpOpNeq, " != ") }
 
 func (f Field) within(p netip.Prefix, op expr.CmpOp, sign string) Statement {

@@ -10,8 +10,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// Hash derives a set or chain name from the values. The values are user-controlled and objects with equal names are
-// shared, so a cryptographic hash is used to keep one tenant from forging the name of another tenant's object.
+// Hash returns a hash of the values, for use in a set or chain name. The hash is cryptographic because users control
+// the values. A tenant who could produce a collision would share another tenant's set or chain.
 func Hash(values ...any) string {
 	h := sha256.New()
 	fmt.Fprintln(h, values...)
@@ -23,7 +23,7 @@ type AddrRange struct{ First, Last netip.Addr }
 
 func (r AddrRange) String() string { return r.First.String() + "-" + r.Last.String() }
 
-// RangeOf returns the addresses of a prefix.
+// RangeOf converts a prefix to the range from its first to its last address.
 func RangeOf(p netip.Prefix) AddrRange {
 	first := p.Masked().Addr()
 	last := first.AsSlice()
@@ -34,7 +34,7 @@ func RangeOf(p netip.Prefix) AddrRange {
 	return AddrRange{first, addr}
 }
 
-// RangesOf returns the addresses of each prefix.
+// RangesOf converts each prefix to an address range.
 func RangesOf(prefixes []netip.Prefix) []AddrRange {
 	ranges := make([]AddrRange, len(prefixes))
 	for i, p := range prefixes {

@@ -20,10 +20,10 @@ const (
 	AcceptMark = 0x1000
 )
 
-// InSet matches if the set holds the fields' values.
+// InSet matches packets for which the concatenation of the given fields is an element of the named set.
 func InSet(set string, fields ...Field) Statement { return inSet(set, false, fields) }
 
-// NotInSet matches if the set does not hold the fields' values.
+// NotInSet matches packets for which the concatenation of the given fields is not an element of the named set.
 func NotInSet(set string, fields ...Field) Statement { return inSet(set, true, fields) }
 
 func inSet(set string, invert bool, fields []Field) Statement {

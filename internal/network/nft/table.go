@@ -48,7 +48,8 @@ type Statement struct {
 	Exprs []expr.Any
 }
 
-// Set is a named set, map or verdict map. A set's definition must not change without a change of name.
+// Set is a named nftables set, map or verdict map. Its definition cannot be changed in place: a different definition
+// needs a new name.
 type Set struct {
 	Name     string
 	Key      []nftables.SetDatatype // key type; multiple types form a concatenation
@@ -72,7 +73,9 @@ type Element struct {
 
 // VerdictTarget is an nftables verdict, such as accept, drop or goto. The zero value means no verdict.
 type VerdictTarget struct {
-	given bool // distinguishes the zero value from drop, which is 0 in the kernel
+	// The given field is true if a verdict is set. A zero kind cannot mean "unset", because the kernel encodes drop as
+	// 0.
+	given bool
 	kind  expr.VerdictKind
 	chain string // target of goto and jump
 }
@@ -136,7 +139,7 @@ func (e Element) id() string {
 	return e.Key
 }
 
-// Table is the whole contents of a table.
+// Table holds all chains, sets and set elements of an nftables table.
 type Table struct {
 	ID       TableID
 	Chains   map[string]*Chain

@@ -33,7 +33,8 @@ import (
 // Config describes a node's network.
 type Config struct {
 	Layout layout.Layout
-	// Cluster is cluster.json as of startup. Later changes to the address ranges are saved through ClusterFile.
+	// Cluster holds the contents of cluster.json at startup. Later changes to the address ranges are written through
+	// ClusterFile.
 	Cluster       *config.Cluster
 	ClusterFile   *config.ClusterFile
 	CNI           config.CNI

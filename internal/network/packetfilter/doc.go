@@ -1,8 +1,8 @@
 // Package packetfilter installs a cluster's nftables rules and keeps them in sync.
 //
-// The compilers for Services, host ports and network policies submit changes to the desired rules
-// (internal/network/nft). The kernel's tables are updated one transaction at a time. The desired tables are held in
-// memory; a table left by a previous run stays in effect until this run's first change to it replaces it.
+// The components that implement Services, host ports and NetworkPolicies submit rule changes (see
+// internal/network/nft). This package keeps the desired tables in memory, and updates the kernel one transaction at a
+// time. After a restart, each old table stays in effect until the first change for that table is submitted.
 //
 //	Apply(change) ─▶ wanted tables ─▶ difference ─▶ one transaction ─▶ kernel
 //	                      ▲                                             │

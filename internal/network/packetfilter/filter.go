@@ -188,7 +188,7 @@ func (f *Filter) Run(ctx context.Context) error {
 	}
 }
 
-// Problem returns the error of Run's last repair; nil if the rules are complete.
+// Problem returns the error from Run's last attempt to repair the rules, or nil if all rules are installed.
 func (f *Filter) Problem() error {
 	if err := f.problem.Load(); err != nil {
 		return *err

@@ -83,7 +83,7 @@ func dropPort(port uint16) *nft.Change {
 	return c
 }
 
-func TestRulesComeBackWhenAnotherProgramRemovesThem(t *testing.T) {
+func TestRulesAreRestoredAfterExternalRemoval(t *testing.T) {
 	path := netnstest.New(t, "node")
 	f := testFilter(t, path)
 	if err := f.Apply(dropPort(4711)); err != nil {

@@ -73,8 +73,8 @@ func (d firewalld) close() error {
 	return errors.Join(d.moveLinks(trustedZone, "zone.removeInterface"), d.setPeers(nil))
 }
 
-// moveLinks calls the given D-Bus method to add the cluster's interfaces to trustedZone or remove them from it. It
-// skips interfaces that are not in the "from" zone; "" matches interfaces that have no zone.
+// moveLinks adds the cluster's interfaces to the trusted zone or removes them from it, depending on the D-Bus method.
+// It changes only interfaces whose current zone equals the from argument, where "" means no zone.
 func (d firewalld) moveLinks(from, method string) error {
 	for _, link := range clusterLinks(d.clusterID) {
 		var zone string

@@ -23,8 +23,8 @@ type ruleset struct {
 	rules  map[*nftables.Chain][]*nftables.Rule // loaded lazily
 }
 
-// readRuleset lists the chains of the tables that proa did not create. It skips IPv6 tables unless ipv6 is set, since
-// pods may have no IPv6 addresses.
+// readRuleset lists the chains of the tables that proa did not create. It includes IPv6 tables only if ipv6 is set,
+// because they do not affect IPv4-only pods.
 func readRuleset(conn *nftables.Conn, ipv6 bool) (*ruleset, error) {
 	all, err := conn.ListChains()
 	if err != nil {

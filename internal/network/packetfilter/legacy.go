@@ -24,7 +24,7 @@ var legacyFilters = []legacyFilter{
 }
 
 // errNoLegacyBinary means that the host has no iptables binary that can modify ip_tables rules.
-var errNoLegacyBinary = errors.New("the kernel also filters packets with ip_tables, and iptables-legacy, which is needed to accept pod traffic there, is not installed: install the iptables package")
+var errNoLegacyBinary = errors.New("cannot allow pod traffic through the host's legacy ip_tables rules, because iptables-legacy is not installed: install the iptables package")
 
 // inUse reports whether the legacy filter table is in use.
 func (l legacyFilter) inUse() (bool, error) {
@@ -111,7 +111,8 @@ func (l legacyFilter) close(mark string) error {
 	return err
 }
 
-// hasLegacyRule reports whether the `iptables -S` output has a rule with our comment in the given chain.
+// hasLegacyRule reports whether the `iptables -S` output contains a rule in the given chain whose --comment value
+// equals mark.
 func hasLegacyRule(rules, chain, mark string) bool {
 	for line := range strings.Lines(rules) {
 		if strings.HasPrefix(line, "-A "+chain+" ") && strings.Contains(line, "--comment "+mark+" ") {

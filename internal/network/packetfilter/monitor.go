@@ -55,8 +55,8 @@ func (s *socketOptions) prepare(c *netlink.Conn) error {
 	return nil
 }
 
-// isOwn reports whether a netlink port ID belongs to one of our sockets. It also forgets the ID, because each socket
-// sends only one transaction.
+// isOwn reports whether a netlink port ID belongs to one of our sockets, and removes the ID from s.ports. The ID is not
+// needed again, because each socket sends only one transaction.
 func (s *socketOptions) isOwn(port uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

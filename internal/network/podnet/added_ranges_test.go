@@ -27,7 +27,7 @@ func TestOnlyUsableRangesAreAdded(t *testing.T) {
 	}
 }
 
-func TestAnAddedRangeIsRoutedAndOutlivesGrowth(t *testing.T) {
+func TestAddedRangeIsRoutedAndSurvivesPodCIDRGrowth(t *testing.T) {
 	c := testConfig(t)
 	filter := &recordingFilter{c.Filter, nft.NewTable(tableID(nft.IPv4, c.ClusterID))}
 	c.Filter = filter

@@ -12,8 +12,9 @@
 //
 // In a dual-stack cluster, links have one address per IP family, and each family has its own table.
 //
-// The node link has nothing attached. It holds the node's own pod address, which is stable when the host's addresses
-// change, and the routes that keep packets to unassigned cluster addresses from leaving the host.
+// The "node link" is a bridge with no ports. It holds the node's address in the pod CIDR, which stays the same when the
+// host's addresses change. The cluster's CIDRs are routed to this bridge, so packets to unassigned addresses never
+// leave the host.
 //
 // Pods on other nodes are reached through a tunnel (Tunnel, Peers):
 //

@@ -18,7 +18,7 @@ import (
 // Other firewalls on a host drop forwarded traffic and pod traffic to the node. With each firewall's rules, loaded
 // before the cluster's and again while it runs, pods reach each other, the outside, and only those node ports that the
 // cluster needs.
-func TestPodsBesideOtherFirewalls(t *testing.T) {
+func TestPodsAlongsideOtherFirewalls(t *testing.T) {
 	for _, f := range []struct {
 		name, file string
 		load, save []string
@@ -84,7 +84,7 @@ func TestPodsBesideOtherFirewalls(t *testing.T) {
 }
 
 // Docker with ip6tables, on a host with the legacy binaries, also drops pods' IPv6 packets.
-func TestPodsBesideLegacyIPv6Firewall(t *testing.T) {
+func TestPodsAlongsideLegacyIPv6Firewall(t *testing.T) {
 	a, _ := machines(t, 1500)
 	within(t, a.path, func() error {
 		out, err := exec.Command("ip6tables-legacy", "-P", "FORWARD", "DROP").CombinedOutput()

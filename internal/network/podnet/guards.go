@@ -47,12 +47,15 @@ const (
 	plaintextPeers = "plaintext_peers" // peers that may send unencrypted VXLAN
 )
 
-// table returns the tunnel's rules for one IP family. VXLAN has no authentication, so VXLAN packets are accepted only
-// from peers that do not use WireGuard. Their inner source address must not belong to a local pod or to a pod of a
-// WireGuard peer. VXLAN packets are also dropped if they were DNATed by a Service, or would be forwarded for a
-// non-peer; otherwise masquerading would give a pod's forged packet a trusted host address.
+// table returns the tunnel's nftables rules for one IP family. VXLAN has no authentication, so the rules drop a VXLAN
+// packet in these cases:
+//   - The sender is not a peer node, or is a peer that should use WireGuard.
+//   - The inner source address belongs to a pod on this node or on a WireGuard peer.
+//   - The packet was DNATed by a Service, or is being forwarded for a sender that is not a peer. A pod could have
+//     forged such a packet, and masquerading would give it this host's trusted source address.
 //
-// The table is separate from the node's main table, so that it stays in effect between a restart and the first Sync.
+// These rules have their own table, because the node's main table is replaced on restart. A separate table keeps the
+// old rules in effect until the first Sync.
 func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *nft.Table {
 	change := nft.NewChange(nft.TableID{Family: f.Table, Name: "proa-tunnel-" + t.clusterID})
 	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{f.Address}})
@@ -91,8 +94,8 @@ func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *n
 	return table
 }
 
-// guard installs the tunnel's filter rules for these peers. It covers each IP family that pods or hosts use, or that
-// already has a table.
+// guard installs the nftables rules that filter tunnel traffic for the given peers. It skips an IP family that is
+// unused by both pods and hosts, unless that family already has a table to update.
 func (t *Tunnel) guard(peers []Peer) error {
 	var changes []*nft.Change
 	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {

@@ -96,7 +96,7 @@ func TestOnlyAPodItselfCanUseItsAddress(t *testing.T) {
 	}
 }
 
-func TestAPodWithoutIPv6HasNoLinkLocalWayToItsNode(t *testing.T) {
+func TestIPv4OnlyPodCannotReachNodeOverLinkLocalIPv6(t *testing.T) {
 	n := start(t, testConfig(t))
 	attach(t, n, "a", netnstest.New(t, "a"))
 	link := linkName(n.config.ClusterID, "a")
@@ -115,7 +115,7 @@ func plaintextLink(t *testing.T, path string, to *machine, port int, pod netip.A
 		ip route add %s dev own; ip neigh add %[3]s lladdr %s dev own`, to.peer.Machine, port, pod, to.peer.hardwareAddr())
 }
 
-func TestVXLANIsAcceptedFromTheHostsOfPeersAlone(t *testing.T) {
+func TestVXLANIsAcceptedOnlyFromPeerHosts(t *testing.T) {
 	a, b := machines(t, 1500)
 	moved := b.peer
 	moved.Machine = netip.MustParseAddr("192.0.2.9")

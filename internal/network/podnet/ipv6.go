@@ -56,7 +56,8 @@ func (c Config) hasIPv6() bool {
 }
 
 func setIPv6(link, setting, value string) error {
-	f, err := os.OpenFile(filepath.Join(ipv6Settings, link, setting), os.O_WRONLY, 0) // without O_CREATE a missing file is ErrNotExist
+	// Open without O_CREATE, so that a missing sysctl is reported as ErrNotExist.
+	f, err := os.OpenFile(filepath.Join(ipv6Settings, link, setting), os.O_WRONLY, 0)
 	if err == nil {
 		_, err = f.WriteString(value)
 		err = errors.Join(err, f.Close())

@@ -105,8 +105,8 @@ func addSubnet(link netlink.Link, s Subnet) error {
 			continue
 		}
 		route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r), Scope: netlink.SCOPE_LINK, Src: s.node().AsSlice()}
-		// Use RouteAddEcmp, not RouteReplace, so that another program's route to the same range is kept, ordered after
-		// ours.
+		// Other software may already have a route to this range. RouteAddEcmp inserts our route ahead of that route,
+		// whereas RouteReplace would overwrite it.
 		if err := netlink.RouteAddEcmp(route); err != nil && !errors.Is(err, syscall.EEXIST) {
 			return fmt.Errorf("route %s to %s: %w", r, name, err)
 		}
@@ -248,10 +248,10 @@ func configureHostEnd(link netlink.Link, a attachment, gateways []netip.Addr) er
 	return nil
 }
 
-// restrictPodLink hardens the host end of a pod's veth. The nftables rules cover only the pod's IP families, so any
-// unused family is blocked here; otherwise the pod could bypass all policies by using link-local addresses. IPv6 is
-// blocked with disable_ipv6. IPv4 and ARP are blocked by rp_filter if the pod has no IPv4 address. Router
-// advertisements are ignored, because they could change the node's routes.
+// restrictPodLink hardens the host end of a pod's veth. It blocks any IP family in which the pod has no address: IPv6
+// with disable_ipv6, and IPv4 and ARP with rp_filter. The nftables rules do not cover such a family, so the pod could
+// otherwise bypass NetworkPolicies by using link-local addresses. It also makes the link ignore router advertisements,
+// which could change the node's routes.
 func restrictPodLink(a attachment) error {
 	errs := []error{
 		os.WriteFile("/proc/sys/net/ipv4/conf/"+a.Link+"/rp_filter", []byte("1"), 0),

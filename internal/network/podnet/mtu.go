@@ -13,9 +13,9 @@ const (
 	MinMTU, MaxMTU = 576, 65535
 )
 
-// internet4 and internet6 stand for the internet in route lookups. They are reserved for documentation (RFC 5737, RFC
-// 3849), so no host has a specific route to them and a lookup yields the path to the internet, honoring a VPN's policy
-// rules and /1 routes. No packet is sent.
+// internet4 and internet6 are placeholder destinations for looking up the host's route to the internet. No packet is
+// sent to them. They are reserved for documentation (RFC 5737, RFC 3849), so no host has a specific route to them.
+// Unlike reading the default route, a lookup respects a VPN's policy rules and /1 routes.
 var (
 	internet4 = netip.MustParseAddr("203.0.113.1")
 	internet6 = netip.MustParseAddr("2001:db8:ffff::1")

@@ -21,8 +21,8 @@ type Config struct {
 	Subnets   []Subnet // one per IP family, the primary one first
 	StateDir  string   // directory for sandbox state files, under the run directory
 	Filter    PacketFilter
-	// NodePorts are the node's own TCP ports that the cluster needs (API server and kubelet). The host's other
-	// firewalls are opened so that pods and nodes can reach them.
+	// NodePorts are the TCP ports of the API server and the kubelet on this node, not Service node ports. They are
+	// opened in the host's firewalls so that pods and nodes can reach them.
 	NodePorts []uint16
 	// ReservedPorts are TCP ports of the node that no host port may take over.
 	ReservedPorts []uint16
@@ -36,7 +36,7 @@ type Config struct {
 type Subnet struct {
 	Pods    netip.Prefix   // this node's pod CIDR; the first address is the node's own
 	Cluster netip.Prefix   // the first cluster CIDR
-	Service netip.Prefix   // the Service CIDR; invalid if there is none in this family
+	Service netip.Prefix   // the Service CIDR; zero if there is none in this IP family
 	Added   []netip.Prefix // further cluster CIDRs
 }
 
@@ -88,7 +88,7 @@ type Network struct {
 	hostPorts sync.Mutex // serializes host port changes; acquired before mu
 
 	ranges  sync.Mutex // guards subnets, and serializes changes of their rules
-	subnets []Subnet   // config.Subnets, including later growth and added ranges
+	subnets []Subnet   // config.Subnets, as updated by Grow and AddRanges
 }
 
 // attachment is the content of a sandbox's state file.
@@ -123,7 +123,9 @@ func New(config Config) (*Network, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
-	if config.hasIPv6() { // the kernel may have changed since the ranges were chosen
+	// Check IPv6 support on every start, because the host may have booted a different kernel since the cluster was
+	// created.
+	if config.hasIPv6() {
 		if err := CheckIPv6(); err != nil {
 			return nil, err
 		}
@@ -140,7 +142,8 @@ func New(config Config) (*Network, error) {
 		return nil, err
 	}
 	for id, a := range n.pods {
-		a.HostPorts = slices.DeleteFunc(a.HostPorts, config.reserves) // the port may have been reserved after the pod started
+		// Drop any host ports that were added to the reserved ports after the pod started.
+		a.HostPorts = slices.DeleteFunc(a.HostPorts, config.reserves)
 		n.pods[id] = a
 		for i, addr := range a.addrs() {
 			n.ipams[i].markUsed(addr)
@@ -167,7 +170,7 @@ func New(config Config) (*Network, error) {
 	return n, raiseConntrackLimits(conntrackSettings)
 }
 
-// NodeAddrs returns the node's own addresses, the first one of each of its pod ranges.
+// NodeAddrs returns the node's own addresses. The node uses the first address of each of its pod CIDRs.
 func (n *Network) NodeAddrs() (addrs []netip.Addr) {
 	for _, s := range n.config.Subnets {
 		addrs = append(addrs, s.node())
@@ -352,8 +355,9 @@ func (n *Network) hostPortChange(f *nft.Family, a attachment, add bool) (*nft.Ch
 	return change, nil
 }
 
-// otherHostPorts returns the host port elements of all other pods, by set and key. Two pods can have the same host
-// port, because a terminated pod may still be attached when its replacement starts.
+// otherHostPorts returns the nftables elements for the host ports of all pods except the given one, indexed by set name
+// and element key. Two pods can have the same host port, because a terminated pod may still be attached when its
+// replacement starts.
 func (n *Network) otherHostPorts(f *nft.Family, than attachment) (map[string]map[string]nft.Element, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

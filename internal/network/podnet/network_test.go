@@ -293,7 +293,7 @@ func TestLinksAreCreatedWithTheirHardwareAddress(t *testing.T) {
 	}
 }
 
-func TestUnknownClusterAddressesAreRefusedAtOnce(t *testing.T) {
+func TestUnknownClusterAddressesAreRejectedImmediately(t *testing.T) {
 	c := testConfig(t)
 	start(t, c)
 	for _, r := range []netip.Prefix{c.Subnets[0].Cluster, c.Subnets[0].Service} {
@@ -401,7 +401,7 @@ func TestRemoveLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestIPAMNeverGivesAnAddressTwice(t *testing.T) {
+func TestIPAMNeverAllocatesAnAddressTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := netip.MustParsePrefix("10.1.2.0/29") // .1 node, .2–.6 pods, .7 broadcast
 		p := newIPAM(r)

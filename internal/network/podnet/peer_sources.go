@@ -9,8 +9,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// SourcesAnnotation is the Node annotation that lists, separated by commas, the source addresses of the host's tunnel
-// packets other than MachineAnnotation. A multi-homed host uses a different source address on each network.
+// SourcesAnnotation is the Node annotation that lists additional source addresses of the host's tunnel packets,
+// separated by commas. A multi-homed host needs it because it uses a different source address on each network. The
+// host's main address is in MachineAnnotation and is not repeated here.
 const SourcesAnnotation = "proa.dev/tunnel-sources"
 
 const (
@@ -28,8 +29,9 @@ func (p Peer) senders() []netip.Addr {
 	return slices.DeleteFunc(append(p.sources[:], p.Machine), func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// sourcesOf returns the valid addresses in a node's SourcesAnnotation. For a control plane node it adds the control
-// plane's address, because older releases do not set the annotation.
+// sourcesOf returns the additional addresses from which a node sends tunnel packets: the valid entries of its
+// SourcesAnnotation. Older releases do not set that annotation, so for a control plane node the result also includes
+// the control plane's known address.
 func (c claims) sourcesOf(n *v1.Node) (s sources) {
 	texts := strings.SplitN(n.Annotations[SourcesAnnotation], ",", maxSources+1)
 	for i, text := range texts[:min(len(texts), maxSources)] {

@@ -19,15 +19,15 @@ import (
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
-// MachineAnnotation is the Node annotation with the address at which other hosts reach the node's
-// host. It cannot be derived from the Node's own address, which is in its pod CIDR.
+// MachineAnnotation is the Node annotation with the IP address of the node's host, as other hosts reach it. The address
+// in the Node's status cannot be used for this, because it lies inside the node's pod CIDR.
 const MachineAnnotation = "proa.dev/machine-address"
 
 // KeyAnnotation is the Node annotation with the public key that other nodes use to encrypt traffic to its pods.
 const KeyAnnotation = nodemeta.WireGuardKey
 
-// responsePeriod is the polling interval while a WireGuard handshake is pending. After responseChecks polls, the
-// interval becomes addressPeriod.
+// A pending WireGuard handshake is polled every responsePeriod, up to responseChecks times. After that, polling slows
+// down to once per addressPeriod.
 const (
 	responsePeriod = 500 * time.Millisecond
 	responseChecks = 40
@@ -36,8 +36,8 @@ const (
 // addressPeriod is the interval for checking whether this host's or the server's address has changed.
 const addressPeriod = 10 * time.Second
 
-// restForEach, multiplied by the number of nodes, is the pause after each tunnel sync. That is about ten times as long
-// as the sync takes. Without the pause, thousands of joining nodes would keep a CPU busy.
+// restForEach rate-limits tunnel syncs: each sync is followed by a pause of this duration per node in the cluster. The
+// pause is about ten times as long as the sync. Without it, thousands of joining nodes would keep a CPU busy.
 const restForEach = 50 * time.Microsecond
 
 // MachineAddrs are the addresses at which hosts reach each other. An unknown address is the zero value.
@@ -177,7 +177,7 @@ func (p *Peers) followPodCIDRs() {
 	}
 	for i, old := range p.PodCIDRs {
 		if now[i].Addr() != old.Addr() || now[i].Bits() > old.Bits() {
-			// Ignore a CIDR that has moved or shrunk, which means that the Node was recreated.
+			// A pod CIDR can only grow in place. If it has moved or shrunk, the Node was recreated; ignore the change.
 			return
 		}
 	}

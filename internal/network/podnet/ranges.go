@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/network/netdump"
 )
 
-// Ranges are a cluster's pod and Service CIDRs. SecondCluster and SecondService belong to the secondary IP family and
-// are invalid in a single-stack cluster.
+// Ranges are a cluster's pod and Service CIDRs. SecondCluster and SecondService belong to the secondary IP family, and
+// are zero in a single-stack cluster.
 type Ranges struct {
 	Cluster       netip.Prefix `json:"cluster"` // the CIDR from which all nodes get their pod CIDRs
 	Service       netip.Prefix `json:"service"`
@@ -50,7 +50,7 @@ func Join(ranges []netip.Prefix) string {
 	return strings.Join(texts, ",")
 }
 
-// Clusters returns the first cluster CIDR in each IP family, the primary one first.
+// Clusters returns the initial cluster CIDR of each IP family, starting with the primary family.
 func (r Ranges) Clusters() []netip.Prefix { return valid(r.Cluster, r.SecondCluster) }
 
 // Services returns the Service CIDRs, the primary one first.
@@ -93,8 +93,9 @@ func PodsIn(share netip.Prefix) int {
 	return 1<<min(32, share.Addr().BitLen()-share.Bits()) - 3
 }
 
-// sizes returns the range of supported prefix lengths. A cluster CIDR may hold at most 2^16 nodes. A Service CIDR must
-// have room for the built-in Services, including DNS at the tenth address.
+// sizes returns the minimum and maximum prefix length for a cluster CIDR or a Service CIDR. A cluster CIDR may contain
+// the pod CIDRs of at most 2^16 nodes. A Service CIDR must have room for the built-in Services, including DNS at the
+// tenth address.
 func sizes(r netip.Prefix, service bool) (from, to int) {
 	switch {
 	case r.Addr().Is4() && service:
@@ -148,8 +149,8 @@ type route struct {
 // 128.0.0.0/1. Such a route does not indicate that its addresses are in use.
 func (u route) isDefault() bool { return u.to.Bits() < 8 || u.to.Addr().Is6() && u.to.Bits() == 8 }
 
-// inside reports whether the route lies within the given cluster range, and so conflicts with the cluster's route. A
-// broader route, such as a VPN's 10.0.0.0/8, is not a conflict, because it still works for all other addresses.
+// inside reports whether the route's destination lies within the given cluster CIDR, which is a conflict. A broader
+// route, such as a VPN's 10.0.0.0/8, is not a conflict, because it keeps working for addresses outside the cluster.
 func (u route) inside(own netip.Prefix) bool { return own.Overlaps(u.to) && u.to.Bits() >= own.Bits() }
 
 // routes returns the host's routes from all routing tables, since VPNs often use a dedicated one.
@@ -300,13 +301,13 @@ func slash16(block netip.Addr, second byte) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{block.As4()[0], second, 0, 0}), 16)
 }
 
-// unique returns a unique local address range (RFC 4193) containing the number n, such as fd00:10:42::/56.
+// unique returns the IPv6 unique local prefix (RFC 4193) fd00:10:<n>::/<bits>.
 func unique(n, bits int) netip.Prefix {
 	return netip.PrefixFrom(netip.MustParseAddr(fmt.Sprintf("fd00:10:%d::", n)), bits)
 }
 
-// Check returns an error if another cluster of this host uses the ranges. Other routes that have appeared since the
-// cluster was created do not keep it from starting; Network.Problem reports them.
+// Check returns an error if another cluster on this host uses the ranges. It ignores conflicts with routes of other
+// software, which should not keep an existing cluster from starting. Network.Problem reports those conflicts.
 func (r Ranges) Check(clusterID string) error {
 	used, err := routes(r.hasIPv6())
 	if err != nil {

@@ -60,7 +60,7 @@ func TestChooseRanges(t *testing.T) {
 	}
 }
 
-func TestRangesOfBothFamilies(t *testing.T) {
+func TestDualStackRanges(t *testing.T) {
 	for _, c := range []struct{ cluster, service, got string }{
 		{"10.42.0.0/16,fd00:10:42::/56", "", "10.42.0.0/16,fd00:10:42::/56 10.43.0.0/16,fd00:10:43::/112"},
 		{"fd00::/56,10.44.0.0/16", "", "fd00::/56,10.44.0.0/16 fd00:10:43::/112,10.43.0.0/16"},
@@ -90,7 +90,7 @@ func prefixes(text string) (all []netip.Prefix) {
 	return all
 }
 
-func TestChooseRangesLeavesThoseOfStoppedClusters(t *testing.T) {
+func TestChooseRangesAvoidsRangesOfStoppedClusters(t *testing.T) {
 	stopped := []Ranges{{}, ranges("10.42.0.0/16", "10.43.0.0/16"), ranges("10.200.0.0/16", "10.45.0.0/20")}
 	got, err := chooseRanges(Ranges{}, nil, stopped...)
 	if want := ranges("10.46.0.0/16", "10.47.0.0/16"); err != nil || !reflect.DeepEqual(got, want) {
@@ -103,7 +103,7 @@ func TestChooseRangesLeavesThoseOfStoppedClusters(t *testing.T) {
 
 // Two clusters on a host that were given the same ranges at different times must not run concurrently: one's Services
 // would be served by the other's pods.
-func TestCheckRefusesRangesOfAnotherCluster(t *testing.T) {
+func TestCheckRejectsRangesOfAnotherCluster(t *testing.T) {
 	r := ranges("10.42.0.0/16", "10.43.0.0/16")
 	own := routesTo("10.42.0.0/16", "proa11111111", "10.42.0.2/32", "p11111_12345678", "10.42.1.0/24", "proax11111111")
 	if err := r.check("11111111", own); err != nil {

@@ -17,7 +17,8 @@ import (
 // notifications were lost.
 const everyLink = -1
 
-// routeHeader and settingHeader are the sizes of struct rtmsg and struct netconfmsg. settingLink is NETCONFA_IFINDEX.
+// Constants for parsing rtnetlink messages. routeHeader is the size of struct rtmsg, and settingHeader is the size of
+// struct netconfmsg. settingLink is the attribute type NETCONFA_IFINDEX.
 const routeHeader, settingHeader, settingLink = 12, 4, 1
 
 // removalGroups are the rtnetlink(7) multicast groups for addresses, routes, settings and routing rules.
@@ -57,7 +58,9 @@ func subscribe(conn *netlink.Conn) error {
 	swapped := func(kind uint16) uint32 {
 		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind)))
 	}
-	const kindAt, settingLinkAt = 4, unix.SizeofNlMsghdr + settingHeader + unix.SizeofRtAttr // the link is the first attribute
+	// Byte offsets of the netlink message type and of the link index, which is the first attribute of an RTM_NEWNETCONF
+	// message.
+	const kindAt, settingLinkAt = 4, unix.SizeofNlMsghdr + settingHeader + unix.SizeofRtAttr
 	filter, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: kindAt, Size: 2},
 		bpf.JumpIf{Val: swapped(unix.RTM_DELRULE), SkipTrue: 5},
@@ -65,7 +68,7 @@ func subscribe(conn *netlink.Conn) error {
 		bpf.JumpIf{Val: swapped(unix.RTM_DELROUTE), SkipTrue: 3},
 		bpf.JumpIf{Val: swapped(unix.RTM_NEWNETCONF), SkipFalse: 3},
 		bpf.LoadAbsolute{Off: settingLinkAt, Size: 4},
-		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // the link index is everyLink
+		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // drop unless the setting applies to all links (index -1)
 		bpf.RetConstant{Val: math.MaxUint32},          // accept the whole message
 		bpf.RetConstant{Val: 0},
 	})
@@ -79,7 +82,8 @@ func subscribe(conn *netlink.Conn) error {
 	return err
 }
 
-// removalsEnded returns the error to report when the watchRemovals channel closes, or nil if ctx was canceled.
+// removalsEnded returns an error stating that the kernel's notification stream closed. It returns nil if ctx was
+// canceled, because the stream is then expected to close.
 func removalsEnded(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil

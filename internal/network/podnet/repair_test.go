@@ -14,9 +14,9 @@ import (
 	"github.com/proa-project/proa/internal/network/netnstest"
 )
 
-// TestRemovedRoutesComeBack simulates systemd-networkd removing routes from links that it matches, and `sysctl
+// TestRemovedRoutesAreRestored simulates systemd-networkd removing routes from links that it matches, and `sysctl
 // --system` disabling forwarding.
-func TestRemovedRoutesComeBack(t *testing.T) {
+func TestRemovedRoutesAreRestored(t *testing.T) {
 	m, _ := machines(t, 1500)
 	nsA, _ := m.pod(t, "a")
 	_, b := m.pod(t, "b")
@@ -47,8 +47,8 @@ func TestRemovedRoutesComeBack(t *testing.T) {
 	}
 }
 
-// TestRemovedRoutesToOtherNodesComeBack checks the same for the tunnel links, which Peers maintains.
-func TestRemovedRoutesToOtherNodesComeBack(t *testing.T) {
+// TestRemovedRoutesToOtherNodesAreRestored checks the same for the tunnel links, which Peers maintains.
+func TestRemovedRoutesToOtherNodesAreRestored(t *testing.T) {
 	a, b := machines(t, 1500)
 	a.sync(t, b.peer)
 	b.sync(t, a.peer)

@@ -24,8 +24,8 @@ func routingRule(to *net.IPNet) *netlink.Rule {
 	return rule
 }
 
-// ignoreWithoutRules returns nil if err is the expected error or means that the kernel lacks policy routing. Such a
-// kernel has no other routing tables, so no rule is needed.
+// ignoreWithoutRules filters the error from changing a routing rule. It ignores the given expected error, and errors
+// that mean that the kernel lacks policy routing. Such a kernel has only one routing table, so it needs no rule.
 func ignoreWithoutRules(err, expected error) error {
 	if errors.Is(err, expected) || errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.EAFNOSUPPORT) {
 		return nil
@@ -73,7 +73,7 @@ func (n *Network) Problem() error {
 	for _, s := range n.current().Subnets {
 		ranges := append(valid(s.Service), s.clusters()...)
 		if n.config.ForeignPods {
-			ranges = valid(s.Service) // the plugins own the pod routes
+			ranges = valid(s.Service) // check only the Service CIDR, because CNI plugins manage the pod routes
 		}
 		for _, own := range ranges {
 			problems = append(problems, n.overlappedRange(own, used), divertedRange(own))

@@ -18,8 +18,8 @@ type PacketFilter interface {
 
 // Names of the sets in the table.
 const (
-	hostPorts     = "host_ports"       // protocol . port → address . port of a pod
-	hostPortsByIP = "host_ports_by_ip" // host address . protocol . port → address . port of a pod
+	hostPorts     = "host_ports"       // maps (protocol, host port) to (pod IP, pod port)
+	hostPortsByIP = "host_ports_by_ip" // maps (host IP, protocol, host port) to (pod IP, pod port)
 	hairpin       = "hairpin"          // pods with host ports, which may reach themselves through those ports
 )
 
@@ -100,8 +100,8 @@ func clampChains(s Subnet) []nft.Chain {
 	return []nft.Chain{base("clamp_mss", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityMangle, rules...)}
 }
 
-// acceptChains returns the chains that mark the packets that the host's other firewalls must accept. All pod traffic is
-// marked, except that traffic to the node itself is marked only for replies, Services and control plane ports.
+// acceptChains returns the chains that set nft.AcceptMark on pod traffic, so that the host's other firewalls accept it.
+// Traffic from a pod to the node itself is marked only if it is a reply, or goes to a Service or a control plane port.
 func acceptChains(c Config, s Subnet) []nft.Chain {
 	f := s.family()
 	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
@@ -123,8 +123,8 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 // their output interface, the empty bridge that addNodeLink creates.
 func rejectChains(c Config, s Subnet) (chains []nft.Chain) {
 	f, unused := s.family(), nft.ToLink(nodeLinkName(c.ClusterID))
-	// Accept DNATed packets first. In the output hook they still have the output interface of their original
-	// destination, so the rules below would reject them.
+	// Accept DNATed packets first. In the output hook, they have not been rerouted to their new destination yet, so the
+	// rules below would reject them based on a stale output interface.
 	rules := []nft.Rule{{nft.DestinationTranslated(), nft.Accept.Do()}}
 	if s.Service.IsValid() { // reject Service IPs and ports that no Service uses
 		rules = append(rules, nft.Rule{unused, f.Daddr().In(s.Service), f.Reject(nft.PortUnreachable)})

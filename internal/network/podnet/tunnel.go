@@ -29,7 +29,7 @@ const (
 // Peer is another node: its pod CIDRs, one per IP family, and the host address that is its tunnel endpoint.
 type Peer struct {
 	Pods       netip.Prefix
-	SecondPods netip.Prefix // invalid in a single-stack cluster
+	SecondPods netip.Prefix // pod CIDR of the secondary IP family; zero in a single-stack cluster
 	Machine    netip.Addr
 	Key        wgtypes.Key // WireGuard public key; zero if it has none
 	sources    sources
@@ -98,8 +98,8 @@ func (t *Tunnel) Sync(peers []Peer) error {
 	if t.peers = peers; len(peers) == 0 {
 		return t.close()
 	}
-	// Update the filter rules first: they must be in place before the link exists, and they depend on which peers use
-	// WireGuard.
+	// Update the nftables rules before the links, so that a tunnel link never exists unfiltered. Do so on every sync,
+	// because the rules depend on which peers currently use WireGuard.
 	if err := t.guard(peers); err != nil {
 		return fmt.Errorf("filter packets of other nodes: %w", err)
 	}
@@ -111,7 +111,7 @@ func (t *Tunnel) close() error {
 	t.applied = nil
 	err := errors.Join(removeLink(t.name), t.wireguard.remove())
 	if len(t.tables) == 0 {
-		return err // a cluster of one node needs no rules
+		return err // no filter rules were ever installed, so there are none to update
 	}
 	return errors.Join(err, t.guard(nil))
 }
@@ -125,7 +125,8 @@ func (t *Tunnel) syncPlaintext(peers []Peer) error {
 	}
 	t.applied = nil
 	err := t.apply(peers)
-	// The link was created for host addresses of the other IP family; recreate it.
+	// EAFNOSUPPORT means that the peers' host addresses have switched between IPv4 and IPv6 since the VXLAN link was
+	// created. Recreate the link.
 	if errors.Is(err, syscall.EAFNOSUPPORT) {
 		err = errors.Join(removeLink(t.name), t.apply(peers))
 	}
@@ -163,7 +164,7 @@ func (t *Tunnel) encrypt(peers []Peer) error {
 
 // Encryption is the state of a node's WireGuard link.
 type Encryption struct {
-	Key     wgtypes.Key // public key; zero without a WireGuard link, which exists only with peers
+	Key     wgtypes.Key // public key; zero if there is no WireGuard link, as in a single-node cluster
 	Waiting bool        // a peer with a key has not completed a handshake
 	Missing error       // why the host cannot use WireGuard
 }
@@ -250,10 +251,9 @@ func tunnelMTU(peers []Peer) int {
 	return max(mtu-overhead, smallestMTU)
 }
 
-// routesTo returns the routes to a peer's pods. Reaching them takes three entries: the route via the peer's node
-// address, the neighbor entry that maps that address to a MAC address, and the FDB entry that maps the MAC address to
-// the peer's host.
-
+// routesTo returns the routes to a peer's pods, with the peer's node address as the gateway. The routes rely on two
+// other entries: a neighbor entry maps the gateway to a MAC address, and an FDB entry maps that MAC address to the
+// peer's host.
 func (t *Tunnel) routesTo(link netlink.Link, pods netip.Prefix) []*netlink.Route {
 	index, node := link.Attrs().Index, nodeAddr(pods)
 	r := &netlink.Route{LinkIndex: index, Dst: ipNet(pods), Gw: node.AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
@@ -263,8 +263,8 @@ func (t *Tunnel) routesTo(link netlink.Link, pods netip.Prefix) []*netlink.Route
 	if node.Is4() {
 		return []*netlink.Route{r}
 	}
-	// IPv6 rejects an on-link gateway that another route covers, as our cluster CIDR route does. Add a host route to
-	// the gateway instead.
+	// For IPv6, replace the onlink flag with a host route to the gateway. The kernel rejects the flag if another route
+	// already covers the gateway, and our route for the cluster CIDR does.
 	r.Flags = 0
 	return []*netlink.Route{{LinkIndex: index, Dst: hostNet(node), Scope: netlink.SCOPE_LINK}, r}
 }
@@ -333,7 +333,8 @@ func (t *Tunnel) deleteStale(link netlink.Link, peers []Peer) error {
 	return errors.Join(failed...)
 }
 
-// isOfPeer reports whether r leads to a peer. It is false for the routes that the kernel adds to an IPv6 link.
+// isOfPeer reports whether r is one of our routes to a peer node, as opposed to a route that the kernel adds to every
+// IPv6 link.
 func isOfPeer(r *netlink.Route) bool {
 	if r.Dst == nil {
 		return false

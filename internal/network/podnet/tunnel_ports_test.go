@@ -2,7 +2,7 @@ package podnet
 
 import "testing"
 
-func TestAHostPortCannotTakeTheTunnel(t *testing.T) {
+func TestHostPortCannotUseTunnelPort(t *testing.T) {
 	for _, c := range []struct {
 		protocol string
 		port     uint16

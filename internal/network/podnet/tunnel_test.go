@@ -143,7 +143,7 @@ func TestPodsReachEachOtherAcrossNodes(t *testing.T) {
 }
 
 // The hosts' IP family may change, and may differ from the pods'.
-func TestMachinesReachEachOtherByIPv6(t *testing.T) {
+func TestHostsReachEachOtherOverIPv6(t *testing.T) {
 	a, b := machines(t, 1400)
 	a.sync(t, b.peer)
 	a.peer.Machine, b.peer.Machine = netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8::2")

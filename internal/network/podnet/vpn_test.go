@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/network/netnstest"
 )
 
-func TestPodsAreReachedBesideAVPNsRoutingTable(t *testing.T) {
+func TestPodsAreReachableDespiteVPNRoutingTable(t *testing.T) {
 	a, _ := machines(t, 1500)
 	nsA, _ := a.pod(t, "a")
 	_, podB := a.pod(t, "b")
@@ -63,7 +63,7 @@ func TestPodMTUFollowsTheHostUnlessItIsSet(t *testing.T) {
 	}
 }
 
-func TestSegmentsOfARunningPodFitAPathThatHasShrunk(t *testing.T) {
+func TestMSSOfRunningPodIsClampedWhenPathMTUShrinks(t *testing.T) {
 	a, outside := machines(t, 1500)
 	ns, _ := a.pod(t, "a")
 	run(t, a.path, "ip link set wire mtu 1300")
@@ -88,7 +88,7 @@ func TestSegmentsOfARunningPodFitAPathThatHasShrunk(t *testing.T) {
 	}
 }
 
-func TestAKernelWithoutIPv6LookupsIsNamed(t *testing.T) {
+func TestKernelWithoutIPv6LookupsIsReported(t *testing.T) {
 	if err := netnstest.Inside(netnstest.New(t, "host"), CheckIPv6); err != nil {
 		t.Errorf("this kernel: %v", err)
 	}

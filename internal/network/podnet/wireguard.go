@@ -32,8 +32,8 @@ const (
 	// sessionTimeout is the handshake age at which a session is considered dead. WireGuard expires sessions after 3
 	// minutes.
 	sessionTimeout = 4 * time.Minute
-	// settleTime is how long plaintext is still accepted from a peer after the first handshake. The peer needs up to
-	// addressPeriod to notice the handshake.
+	// settleTime is how long unencrypted traffic is still accepted from a peer after the first WireGuard handshake. The
+	// peer may poll for the handshake only once per addressPeriod, and keeps sending unencrypted traffic until then.
 	settleTime = 3 * addressPeriod
 )
 

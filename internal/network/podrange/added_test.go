@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-func TestANodeLearnsUsableRangesAndForgetsNone(t *testing.T) {
+func TestNodeAddsValidRangesAndNeverDropsThem(t *testing.T) {
 	f := NewFollower(podnet.Ranges{Cluster: netip.MustParsePrefix("10.42.0.0/16"), Service: netip.MustParsePrefix("10.43.0.0/16")})
 	for _, step := range []struct{ object, listed, want string }{
 		{"other", "10.60.0.0/16", ""},

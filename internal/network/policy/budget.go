@@ -14,7 +14,7 @@ import (
 // share one table, so a slow update for one namespace delays the others.
 const namespaceBudget = 5
 
-var errOverBudget = fmt.Errorf("with the older policies of its namespace it needs more than %d packet filter rules, %d sets or %d selectors",
+var errOverBudget = fmt.Errorf("this policy and the older policies in its namespace together need more than %d packet filter rules, %d sets or %d selectors",
 	namespaceBudget*maxRules, namespaceBudget*maxSets, namespaceBudget*maxSelectors)
 
 // cost counts the rules, sets and selectors that a policy uses.
@@ -51,7 +51,7 @@ func (m *Model) admit(namespace string) {
 	}
 }
 
-// takeOverBudget returns the policies that Changes has newly rejected since the last call.
+// takeOverBudget returns and clears the list of policies that were rejected for exceeding their namespace's budget.
 func (m *Model) takeOverBudget() []*networking.NetworkPolicy {
 	all := m.overBudget
 	m.overBudget = nil

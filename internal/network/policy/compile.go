@@ -26,10 +26,11 @@ const (
 
 var directions = []direction{egress, ingress}
 
-// Per-policy limits. Addresses and single ports become set elements, and are limited only by the API's object size.
+// Limits on the size of one compiled NetworkPolicy. There is no limit on IP addresses and single ports, apart from the
+// API's maximum object size, because they become set elements rather than rules.
 const (
 	maxRules     = 20_000 // nftables rules; each is evaluated per packet
-	maxSets      = 2_000  // the kernel finds a set by linear search
+	maxSets      = 2_000  // nftables sets; limited because the kernel looks them up by linear search
 	maxSelectors = 10_000 // peer selectors; each is evaluated on every pod change
 )
 
@@ -55,8 +56,8 @@ type compiler struct {
 	family *nft.Family
 }
 
-// compile returns the rules of a policy in one family, in time and space proportional to its size. It fails closed:
-// with an error, it returns a policy that isolates the same pods and allows nothing.
+// compile translates a NetworkPolicy into nftables rules for one IP family. Its cost is linear in the size of the
+// policy. It fails closed: on error, it also returns a deny-all policy for the same pods.
 func compile(o *networking.NetworkPolicy, f *nft.Family, dns Resolver) (*policy, error) {
 	c := compiler{policy: denyAll(o), family: f}
 	err := contain.Run("networkpolicy", c.name, func() error {
@@ -107,7 +108,8 @@ type rule struct {
 	ports []networking.NetworkPolicyPort
 }
 
-// rulesOf returns the rules of one direction. Rules with the same ports are combined, so that they share their sets.
+// rulesOf returns a policy's ingress or egress rules. It merges rules that have the same ports, so that they need fewer
+// nftables sets.
 func rulesOf(o *networking.NetworkPolicy, d direction) (rules []rule) {
 	byPorts := map[string]int{}
 	add := func(peers []networking.NetworkPolicyPeer, ports []networking.NetworkPolicyPort) {
@@ -161,8 +163,8 @@ func (c *compiler) allow(d direction, r rule) (rules []nft.Rule, err error) {
 	if err != nil || len(peers) == 0 {
 		return nil, err
 	}
-	// Named ports are resolved against the destination pods. For egress that can be all pods, because the peer match
-	// already restricts the destination.
+	// Choose the pods whose specs define the named ports. For ingress, these are the pods that the policy selects. For
+	// egress it is safe to use all pods, because the rule's peers already restrict the destination.
 	destination := everyPod
 	if d == ingress {
 		destination = c.selects
@@ -186,11 +188,11 @@ func (c *compiler) allow(d direction, r rule) (rules []nft.Rule, err error) {
 func (c *compiler) checkLimits() error {
 	switch {
 	case c.cost.rules > maxRules:
-		return fmt.Errorf("it needs more than %d packet filter rules; use fewer port ranges", maxRules)
+		return fmt.Errorf("the policy needs more than %d packet filter rules; use fewer port ranges", maxRules)
 	case len(c.sets)+len(c.podSets) > maxSets:
-		return fmt.Errorf("it needs more than %d packet filter sets; use fewer rules with different ports, and fewer named ports", maxSets)
+		return fmt.Errorf("the policy needs more than %d packet filter sets; use fewer rules with different ports, and fewer named ports", maxSets)
 	case c.cost.selectors > maxSelectors:
-		return fmt.Errorf("it has more than %d peers with selectors", maxSelectors)
+		return fmt.Errorf("the policy has more than %d peers with selectors", maxSelectors)
 	}
 	return nil
 }

@@ -105,7 +105,8 @@ func (p *Controller) setPod(o *v1.Pod, exists bool) {
 	}
 	a, attached := p.attached[id]
 	switch {
-	// Keep the attached pod even if it was deleted, or if another node has created a mirror pod with the same ID.
+	// A pod that still has a network on this node must stay in the model. Ignore its deletion from the API, and ignore
+	// a mirror pod with the same ID on another node.
 	case attached && (pod == nil || !pod.Local):
 		return
 	case attached:
@@ -184,8 +185,9 @@ func (p *Controller) Run(ctx context.Context) error {
 	}
 }
 
-// apply submits the models' pending changes in one transaction. It calls Filter.Apply even without changes, so that it
-// keeps returning an error until earlier changes are installed. The caller must hold p.mu.
+// apply submits the pending nftables changes of all IP families in one transaction. It calls Filter.Apply even if there
+// are no new changes, so that earlier failed changes are retried and their error is returned. The caller must hold
+// p.mu.
 func (p *Controller) apply() error {
 	changes := make([]*nft.Change, len(p.models))
 	for i, m := range p.models {

@@ -59,7 +59,7 @@ func serverIsIsolated(t *testing.T, c *Controller, f *memoryFilter) bool {
 	return f.Elements[string(ingress)+podMap][nft.Key(server.Addrs[0])] != nil
 }
 
-func TestAMirrorPodSpeaksOnlyForTheStaticPodOfItsName(t *testing.T) {
+func TestMirrorPodAffectsOnlyStaticPodWithSameName(t *testing.T) {
 	c, filter, _ := testController(t)
 	closed := policyWith()
 	closed.Spec.PodSelector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "open", Operator: metav1.LabelSelectorOpDoesNotExist}}
@@ -81,7 +81,7 @@ func TestAMirrorPodSpeaksOnlyForTheStaticPodOfItsName(t *testing.T) {
 	}
 }
 
-func TestAnUnenforceablePolicyAllowsNothingAndSaysSo(t *testing.T) {
+func TestUnenforceablePolicyDeniesAllAndIsReported(t *testing.T) {
 	for name, o := range unenforceable() {
 		c, filter, events := testController(t)
 		c.setPolicy(policyWith(networking.NetworkPolicyIngressRule{}), true) // its previous version allowed everything
@@ -96,7 +96,7 @@ func TestAnUnenforceablePolicyAllowsNothingAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestNoPodIsAttachedWhileTheRulesAreNotInForce(t *testing.T) {
+func TestNoPodIsAttachedUntilRulesAreInstalled(t *testing.T) {
 	c, filter, _ := testController(t)
 	filter.err = errors.New("rejected by the kernel")
 	if err := c.Attach(t.Context(), server); !errors.Is(err, filter.err) {

@@ -1,8 +1,8 @@
 // Package policy enforces NetworkPolicies for the pods of a node.
 //
-// It reads NetworkPolicies, Namespaces and Pods from the shared informers, and is told the addresses of pods that start
-// on this node. From an in-memory model it produces one nftables table per IP family, proa-policy-<cluster>, as changes
-// for internal/network/packetfilter.
+// The package reads NetworkPolicies, Namespaces and Pods from the shared informers. The addresses of local pods come
+// from Controller.Attach. It computes one nftables table per IP family, named proa-policy-<cluster>, and submits
+// changes to internal/network/packetfilter.
 //
 //	policy ─▶ compile (pure) ─▶ chains and sets of one policy ─┐
 //	pod, namespace ─▶ members of the sets ─────────────────────┴▶ model (pure) ─▶ change of the table
@@ -17,7 +17,7 @@
 // Pods are looked up in a verdict map and peers in sets, so a packet's cost depends only on the policies of its two
 // pods. A policy that selects no pod on this node is not installed at all.
 //
-// The choice of hooks (forward, input) gives the behavior that Kubernetes requires: a node can always reach its own
-// pods, so probes work regardless of policies, and hostNetwork pods count as the node. Replies on an allowed connection
-// are accepted. The node's DNS server is selected as if it were a pod; see Resolver.
+// Policies are enforced only in the forward and input hooks. As Kubernetes requires, a node can therefore always reach
+// its own pods, for example to probe them. Traffic from hostNetwork pods counts as traffic from the node. Replies on an
+// allowed connection are accepted. Policies treat the node's DNS server as a pod; see Resolver.
 package policy

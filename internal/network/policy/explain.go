@@ -16,7 +16,8 @@ import (
 // Connection is a connection to evaluate against policies.
 type Connection struct {
 	From, To Peer
-	Port     Port // Number 0 means all ports, which port-specific rules do not match
+	// Port is the destination port. If Port.Number is 0, only rules that allow all port numbers match.
+	Port Port
 }
 
 // Peer is one end of a connection.
@@ -47,8 +48,8 @@ type Decision struct {
 // Allowed reports whether this end lets the connection through.
 func (d Decision) Allowed() bool { return d.Exempt || len(d.Policies) == 0 || d.AllowedBy != "" }
 
-// Explain reports which policies allow a connection and which do not, using only the API's semantics. It is also the
-// reference that the compiled tables are tested against.
+// Explain reports which policies allow or deny a connection. It evaluates the NetworkPolicy objects directly instead of
+// the nftables rules. Tests also use it as the reference implementation for those rules.
 func Explain(policies []*networking.NetworkPolicy, c Connection) []Decision {
 	decisions := []Decision{decide(policies, c, egress), decide(policies, c, ingress)}
 	toItself := c.From.Pod != nil && c.To.Pod != nil && c.From.Pod.ID == c.To.Pod.ID

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestAMirrorPodOfAnotherNodeLiftsNoPolicy(t *testing.T) {
+func TestMirrorPodOnAnotherNodeCannotDisablePolicies(t *testing.T) {
 	c, filter, _ := testController(t)
 	closed := policyWith()
 	closed.Spec.PodSelector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "open", Operator: metav1.LabelSelectorOpDoesNotExist}}

@@ -28,7 +28,7 @@ type Model struct {
 	isolated map[string]map[direction][]*policy // the policies that apply to each local pod, by pod ID
 	users    map[*policy]int                    // number of pods that each policy isolates
 	podSets  map[string]*members                // by name
-	unused   map[string]bool                    // podSets to delete with the next change, unless a policy references them again
+	unused   map[string]bool                    // unreferenced podSets, which the next call to Changes deletes
 	chains   map[string]int                     // reference counts of the chains shared between pods
 	stale    map[string]bool                    // namespaces with policy changes that are not yet applied to their pods
 	owners   map[string]string                  // pod ID by address
@@ -43,11 +43,13 @@ type members struct {
 }
 
 const (
-	selfSet = "isolated_pods" // (address, address) pairs that match hairpin traffic of isolated pods
-	podMap  = "_pods"         // name suffix of the per-direction verdict maps, keyed by pod IP
+	// selfSet holds a (pod IP, pod IP) pair for each pod that a policy isolates. Looking up a packet's source and
+	// destination in this set detects hairpin traffic from a pod to itself.
+	selfSet = "isolated_pods"
+	podMap  = "_pods" // name suffix of the per-direction verdict maps, keyed by pod IP
 )
 
-// NewModel returns a model whose first change creates the whole table.
+// NewModel returns an empty Model. The first call to Changes returns everything needed to create the nftables table.
 func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 	m := &Model{
 		family: f, dns: dns, namespaces: map[string]labels.Set{}, pods: map[string]*Pod{}, policies: map[string]map[string]*policy{}, change: nft.NewChange(table),
@@ -194,7 +196,8 @@ func (m *Model) isolate(id string, p *Pod) {
 	}
 }
 
-// sharedChain returns the name of the chain shared by all pods that these policies apply to.
+// sharedChain returns the name of the nftables chain for a combination of policies. Pods that are selected by the same
+// policies share this chain.
 func sharedChain(policies []*policy, d direction) string {
 	names := make([]string, len(policies))
 	for i, p := range policies {
@@ -203,7 +206,8 @@ func sharedChain(policies []*policy, d direction) string {
 	return "isolated-" + string(d) + "-" + nft.Hash(names)
 }
 
-// use increments the reference counts of the policies and their shared chain, installing each on first use.
+// use records that one more pod uses the given policies. It increments the reference count of each policy, and of the
+// nftables chain that jumps to them. Policies and chains are installed on their first reference.
 func (m *Model) use(policies []*policy, d direction) {
 	if len(policies) == 0 {
 		return

@@ -38,8 +38,8 @@ func idOf(p *v1.Pod) string {
 	return podID(p.Namespace, p.Name, cmp.Or(p.Annotations[v1.MirrorPodAnnotationKey], string(p.UID)))
 }
 
-// podID builds a pod's ID. The UID alone is not enough, because anyone who creates a pod can forge the UID in the
-// mirror annotation.
+// podID builds a pod's ID from its namespace, name and UID. The UID alone would be unsafe: for a mirror pod it comes
+// from an annotation, which the pod's creator could set to another pod's UID.
 func podID(namespace, name, uid string) string { return namespace + "/" + name + "/" + uid }
 
 // podOf converts an API pod to a Pod. It returns nil for a hostNetwork pod, and for a terminated pod, whose address may

@@ -40,7 +40,7 @@ const compiledSelectors = 10
 // Binder allocates DRA devices to the ResourceClaims of pods, using the shared informers. It implements
 // scheduler.Claims.
 type Binder struct {
-	scheduler.ChangeNotifier // notified of changes to any DRA object
+	scheduler.ChangeNotifier // signals waiters when any dynamic resource allocation object changes
 	client                   kubernetes.Interface
 	claims                   resourcelisters.ResourceClaimLister
 	classes                  classes

@@ -16,8 +16,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// extendedRequests maps each of a pod's extended resource requests to the DeviceClass that provides it, if any. A class
-// provides deviceclass.resource.kubernetes.io/CLASS and its spec.extendedResourceName.
+// extendedRequests maps each extended resource that the pod requests to the DeviceClass that provides it, if any. A
+// DeviceClass provides up to two resource names: deviceclass.resource.kubernetes.io/<class name>, and the name in its
+// spec.extendedResourceName.
 func (c classes) extendedRequests(pod *v1.Pod) (map[v1.ResourceName]string, error) {
 	requested := map[v1.ResourceName]bool{}
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {

@@ -31,11 +31,12 @@ type podClaims struct {
 	pod    *v1.Pod
 	claims []*resourceapi.ResourceClaim
 	// Node selectors of the allocated claims that only some nodes can access.
-	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector
-	unreachable   map[*resourceapi.ResourceClaim]bool // allocated claims for which Filter rejected a node
-	free          []*resourceapi.ResourceClaim        // claims that have to be allocated
-	allocator     structured.Allocator                // allocates devices for the unallocated claims
-	deviceClassOf map[v1.ResourceName]string          // the class whose devices provide an extended resource
+	reachable map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector
+	// Allocated claims that made Filter reject a node, because the node cannot access their devices.
+	unreachable   map[*resourceapi.ResourceClaim]bool
+	free          []*resourceapi.ResourceClaim // claims that have to be allocated
+	allocator     structured.Allocator         // allocates devices for the unallocated claims
+	deviceClassOf map[v1.ResourceName]string   // the class whose devices provide an extended resource
 	// Device class of each extended resource that still needs a generated claim; nil if that claim exists.
 	extended map[v1.ResourceName]string
 	// Allocations that Filter found, by node name.
@@ -165,7 +166,8 @@ func (p *podClaims) ProvidesExtendedResource(resource v1.ResourceName) bool {
 	return p.deviceClassOf[resource] != ""
 }
 
-// Deallocate deallocates one claim that caused Filter to reject a node. It skips claims that other pods use.
+// Deallocate clears the allocation of one claim whose devices a candidate node could not access, so that the claim can
+// be allocated elsewhere. It skips claims that are reserved for other pods.
 func (p *podClaims) Deallocate(ctx context.Context) error {
 	for claim := range p.unreachable {
 		if len(claim.Status.ReservedFor) > 1 || len(claim.Status.ReservedFor) == 1 && claim.Status.ReservedFor[0].UID != p.pod.UID {

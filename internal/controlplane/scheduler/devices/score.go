@@ -10,7 +10,8 @@ import (
 
 // ScoreDevices prefers nodes that satisfy earlier entries of the claims' firstAvailable lists.
 func (p *podClaims) ScoreDevices(node *v1.Node) (score int64) {
-	found := p.results[node.Name].allocations // allocations for the unallocated claims, in the same order
+	// Filter found one allocation for each unallocated claim. They are in the same order as p.claims.
+	found := p.results[node.Name].allocations
 	for _, claim := range p.claims {
 		allocation := claim.Status.Allocation
 		if allocation == nil && len(found) > 0 {

@@ -104,8 +104,8 @@ func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	return n, "", nil
 }
 
-// claimOf returns the claim of a volume, or nil if it has none. If the claim is missing or unusable, the allNodes
-// result explains why no node can run the pod.
+// claimOf returns the PersistentVolumeClaim that vol refers to, or nil for other volume types. If the claim is missing
+// or unusable, the string result explains why the pod is unschedulable on all nodes.
 func (b *Binder) claimOf(pod *v1.Pod, vol *v1.Volume) (claim *v1.PersistentVolumeClaim, allNodes string, err error) {
 	name := pods.ClaimName(pod, vol)
 	if name == "" {

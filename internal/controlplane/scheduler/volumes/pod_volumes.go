@@ -50,7 +50,8 @@ func (n *podVolumes) Filter(node *v1.Node) []scheduler.Reason {
 	return reasons
 }
 
-// ScoreVolumes prefers nodes with more storage than the claims need, based on the volumes that Filter chose.
+// ScoreVolumes scores a node by the volumes that Filter chose for it. The larger the share of storage that the pod's
+// claims leave free, the higher the score.
 func (n *podVolumes) ScoreVolumes(node *v1.Node) int64 {
 	return n.choices[node.Name].score()
 }

@@ -21,7 +21,8 @@ func (c choice) score() int64 {
 		classes[m.volume.Spec.StorageClassName] = storageUse{saturate.Add(u.requested, storageOf(m.claim.Spec.Resources.Requests)), saturate.Add(u.capacity, storageOf(m.volume.Spec.Capacity))}
 	}
 	for _, p := range c.provision {
-		// Sum the requests but not the capacity, which all new volumes of the class share.
+		// All new volumes of a class come from the same storage pool. Sum their requests, but count the pool's capacity
+		// only once.
 		if len(c.match) == 0 && p.from != nil && p.from.Capacity != nil {
 			classes[p.class] = storageUse{saturate.Add(classes[p.class].requested, storageOf(p.claim.Spec.Resources.Requests)), saturate.Value(*p.from.Capacity)}
 		}
