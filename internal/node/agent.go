@@ -184,7 +184,7 @@ func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
 func (a *Agent) recursiveReadOnly(ctx context.Context) map[string]bool {
 	resp, err := a.cfg.Runtime.Status(ctx, &runtimeapi.StatusRequest{})
 	if err != nil {
-		return nil // not fatal: the result only appears in pod statuses
+		return nil // not fatal: this information is only used to report pod status
 	}
 	supported := map[string]bool{}
 	for _, h := range resp.GetRuntimeHandlers() {
@@ -248,7 +248,7 @@ func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, 
 	return nil
 }
 
-var errUnexpectedEnd = errors.New("it must keep running until the agent stops")
+var errUnexpectedEnd = errors.New("component stopped unexpectedly while the agent was running")
 
 func waitFor(ctx context.Context, c <-chan struct{}) bool {
 	select {

@@ -33,8 +33,8 @@ type Config struct {
 	StaticPods StaticPodSource // nil if there are no static pods
 	MirrorPods MirrorPods      // nil if there are no static pods
 
-	// Node returns the Node object used for pod admission, or nil if it is not available yet. While it returns nil,
-	// admission of static pods uses the result of LocalNode.
+	// Node returns the Node object used for pod admission, or nil if it is not available yet. Until it is available,
+	// static pods are admitted against the object that LocalNode builds.
 	Node      func() *v1.Node
 	LocalNode func() *v1.Node // builds the Node object without the API server; may be nil
 	// HostIPs returns the node's addresses, at most one for each IP family, the primary first.

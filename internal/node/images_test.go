@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/crifake"
 )
 
-func TestAnAddedImageEndsThePullBackoff(t *testing.T) {
+func TestAddedImageClearsPullBackoff(t *testing.T) {
 	f := newFixture(t)
 	f.configure = func(c *Config) {
 		c.Policy = podlife.DefaultPolicy()

@@ -30,7 +30,9 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 				wg.Go(func() { a.stopContainer(ctx, executor, pod, c, deadline) })
 			}
 		}
-		if a.cfg.Clock.Now().Before(deadline) { // after the deadline, the remaining sidecars stop together
+		// Wait for these containers before stopping the next sidecar. Once the deadline has passed, skip the wait, so
+		// that the remaining sidecars stop in parallel.
+		if a.cfg.Clock.Now().Before(deadline) {
 			wg.Wait()
 		}
 	}

@@ -105,7 +105,7 @@ func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe
 		left[uid] = podFromSnapshot(s)
 	}
 	for uid, e := range kept {
-		left[uid] = e.Skeleton() // the agent's saved copy is more complete than those above
+		left[uid] = e.Skeleton() // prefer the saved pod, which has more fields than one rebuilt from the runtime
 		if e.Source != "" {
 			delete(left, uid) // static pods are handled by terminateStaticOrphans
 		}
@@ -176,7 +176,7 @@ func (a *Agent) runtimeChanged(ctx context.Context, uid types.UID) {
 	}
 	for _, pod := range a.podsInAPI() {
 		if pod.UID == uid {
-			return // the informer will deliver this pod to the loop
+			return // not an orphan: the pod is in the API, and its informer event is still to come
 		}
 	}
 	orphan := podFromSnapshot(s)

@@ -18,9 +18,9 @@ import (
 	"github.com/proa-project/proa/internal/node/register"
 )
 
-// TestASilentRuntimeMakesTheNodeNotReady: the socket of an external container runtime accepts
+// TestUnresponsiveRuntimeMakesNodeNotReady: the socket of an external container runtime accepts
 // connections, and nobody ever answers.
-func TestASilentRuntimeMakesTheNodeNotReady(t *testing.T) {
+func TestUnresponsiveRuntimeMakesNodeNotReady(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "cri.sock")
 	listener, err := net.Listen("unix", socket)
 	if err != nil {

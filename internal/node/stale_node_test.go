@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestAdmissionDoesNotRestOnAStaleNode(t *testing.T) {
+func TestAdmissionDoesNotUseStaleNode(t *testing.T) {
 	tainted, unlabeled, small, current := testNode.DeepCopy(), testNode.DeepCopy(), testNode.DeepCopy(), testNode.DeepCopy()
 	for _, n := range []*v1.Node{tainted, small, current} {
 		n.Labels = map[string]string{"disk": "ssd"}

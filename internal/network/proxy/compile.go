@@ -22,7 +22,7 @@ const (
 	OneAddress FrontendKind = ""
 	// NodePort matches every address of this node.
 	NodePort FrontendKind = "node"
-	// LoadBalancerPort matches every address of this node except loopback, which package localhost serves.
+	// LoadBalancerPort matches every non-loopback address of this node. The localhost package handles loopback.
 	LoadBalancerPort FrontendKind = "balancer"
 )
 
@@ -49,7 +49,8 @@ type Action struct {
 // Fallback specifies how packets without an endpoint are handled.
 type Fallback string
 
-// Values of Action.Fallback. Pass means that no fallback is needed, because endpoints are available.
+// Values of Action.Fallback. Refuse rejects the packet and Drop discards it. Pass does neither, and is used when
+// endpoints are available.
 const (
 	Pass   Fallback = ""
 	Refuse Fallback = "refuse"
@@ -310,9 +311,9 @@ func usesNodeAddresses(s *v1.Service) bool {
 	return c != nil && c.Message == strings.Join(loadBalancerIPs(s), ", ")
 }
 
-// cannotVerify reports whether a load balancer address is neither this node's nor in a pod CIDR. The proxy does not
-// DNAT such an address: it comes from another Node's status, where that node could list any address to hijack its
-// traffic.
+// cannotVerify reports whether a load balancer address is untrusted. Only this node's addresses and those in a pod CIDR
+// are trusted. Any other address was copied from another Node's status, and a malicious node could list an arbitrary
+// address there to hijack traffic. The proxy does not DNAT untrusted addresses.
 func (n Node) cannotVerify(a netip.Addr) bool {
 	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a)
 }
@@ -327,9 +328,11 @@ func (c *compiler) addressesIn(texts []string) (addrs []netip.Addr) {
 	return addrs
 }
 
-// sourceRanges returns the loadBalancerSourceRanges in the compiler's family, or nil if all clients are allowed. If all
-// ranges are in the other family, it returns a range that matches no client. If this node is allowed, the load
-// balancer's addresses are allowed too, because the node uses them as its source address when they are local.
+// sourceRanges returns the Service's loadBalancerSourceRanges for the IP family being compiled, or nil if all clients
+// are allowed. If the Service only lists ranges of the other family, the result matches no client.
+//
+// If the ranges include this node, the load balancer IPs are added to them. When the node connects to a load balancer
+// IP that is assigned locally, that IP is also the source address.
 func (c *compiler) sourceRanges() (ranges []netip.Prefix) {
 	if len(c.service.Spec.LoadBalancerSourceRanges) == 0 || len(c.balancers) == 0 {
 		return nil

@@ -32,7 +32,7 @@ type portKey struct {
 type slicePort struct {
 	slice     *discovery.EndpointSlice
 	number    uint16
-	addresses int // number of addresses in the slice
+	addresses int // number of addresses in the EndpointSlice
 }
 
 type slicesByPort map[portKey][]slicePort
@@ -54,7 +54,8 @@ func indexByPort(all []*discovery.EndpointSlice) slicesByPort {
 	return index
 }
 
-// of returns a Service's EndpointSlice ports, with one list for each Service port and IP family.
+// of looks up the EndpointSlice ports that back a Service. For each Service port, it returns one list for IPv4 and one
+// for IPv6.
 func (index slicesByPort) of(s *v1.Service) (all [][]slicePort) {
 	for _, p := range s.Spec.Ports {
 		all = append(all, index[portKey{discovery.AddressTypeIPv4, p.Name, p.Protocol}], index[portKey{discovery.AddressTypeIPv6, p.Name, p.Protocol}])
@@ -62,8 +63,9 @@ func (index slicesByPort) of(s *v1.Service) (all [][]slicePort) {
 	return all
 }
 
-// endpointsOf returns the endpoints at these ports. It skips addresses that the kernel would reject, which would fail
-// the transaction for all Services, and loopback addresses, which would expose the node's loopback.
+// endpointsOf returns the endpoints behind the given EndpointSlice ports. It skips malformed addresses and those of the
+// wrong IP family, because one bad address would fail the nftables transaction for all Services. It also skips loopback
+// addresses, so that a Service cannot expose the node's localhost ports.
 func endpointsOf(ports []slicePort) (found endpoints) {
 	for _, p := range ports {
 		if p.addresses == 0 {

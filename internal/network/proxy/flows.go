@@ -29,7 +29,8 @@ func (m *model) deleteStaleFlows() error {
 	return err
 }
 
-// frontendOf returns the Service address and port that a conntrack flow was sent to, if it is in the changed map.
+// frontendOf returns the Service address and port that a conntrack flow was sent to. It considers only the keys of the
+// given map, and returns false if none matches.
 func (m *model) frontendOf(f conntrack.Flow, changed map[Frontend]map[netip.AddrPort]bool) (at Frontend, found bool) {
 	at = Frontend{OneAddress, f.To.Addr(), v1.ProtocolUDP, f.To.Port()}
 	if _, found = changed[at]; found || !f.ToNode {

@@ -6,13 +6,13 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Per-Service limits. The rule count grows with ports times addresses or endpoints, so without limits a small Service
-// could need gigabytes of memory.
+// Per-Service limits. The number of rules grows with ports × addresses and with ports × endpoints, so without limits
+// even a small Service object could consume gigabytes of memory.
 const (
-	maxPorts         = 5_000   // each port needs a set, and the kernel finds sets by linear search
+	maxPorts         = 5_000   // each port needs an nftables set, and the kernel looks up sets in linear time
 	maxFrontends     = 100_000 // ports × addresses
 	maxTargets       = 250_000 // ports × endpoints
-	maxStickyTargets = 5_000   // like maxTargets, but with session affinity, which needs a set per target
+	maxStickyTargets = 5_000   // ports × endpoints with session affinity; each pair needs an nftables set
 )
 
 // maxNodeAddresses limits how many addresses are read from a Node's status, which is untrusted.
@@ -29,13 +29,13 @@ func checkLimits(s *v1.Service, index slicesByPort) error {
 	ports, addresses := len(s.Spec.Ports), len(s.Spec.ClusterIPs)+len(s.Spec.ExternalIPs)+len(s.Status.LoadBalancer.Ingress)
 	switch {
 	case ports > maxPorts:
-		return fmt.Errorf("it has %d ports, and the limit is %d", ports, maxPorts)
+		return fmt.Errorf("too many ports: %d exceeds the limit of %d", ports, maxPorts)
 	case ports*addresses > maxFrontends:
-		return fmt.Errorf("it has %d ports on each of %d addresses, and the limit is %d in all", ports, addresses, maxFrontends)
+		return fmt.Errorf("too many port and address combinations: %d ports on %d addresses exceed the limit of %d", ports, addresses, maxFrontends)
 	case targets > maxTargets:
-		return fmt.Errorf("its ports have %d endpoints in all, and the limit is %d", targets, maxTargets)
+		return fmt.Errorf("too many endpoints across all ports: %d exceeds the limit of %d", targets, maxTargets)
 	case targets > maxStickyTargets && s.Spec.SessionAffinity == v1.ServiceAffinityClientIP:
-		return fmt.Errorf("its ports have %d endpoints in all, and the limit with session affinity is %d", targets, maxStickyTargets)
+		return fmt.Errorf("too many endpoints across all ports: %d exceeds the limit of %d with session affinity", targets, maxStickyTargets)
 	}
 	return nil
 }

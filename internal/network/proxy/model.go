@@ -10,12 +10,12 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// model computes the nftables table of one IP family for all Services. It has no side effects: updates accumulate in
-// the change field.
+// model computes the nftables table of one IP family for all Services. It never touches the kernel; it collects pending
+// updates in model.change.
 type model struct {
 	family   *nft.Family
 	pods     []netip.Prefix // pod CIDRs of all nodes
-	reserved []uint16       // TCP ports of this host that no frontend may use
+	reserved []uint16       // host TCP ports that Services must not use
 	change   *nft.Change
 
 	services map[string]rankedRules
@@ -34,15 +34,16 @@ type rankedRules struct {
 	order string
 }
 
-// claim is a Service's request to receive the traffic for an address and port (a Frontend). Several Services may list
-// the same external address; the claim whose order field sorts first wins until it is removed.
+// claim is a Service's request to receive the traffic for an address and port. If several Services list the same
+// external address and port, the one with the lowest claim.order gets the traffic.
 type claim struct {
 	order  string
 	action Action
 }
 
-// claimOn returns the Service's claim on the traffic for an address and port. A claim on the Service's own cluster IP
-// ranks first, so that it wins over another Service's identical external address.
+// claimOn returns the Service's claim to the traffic for an address and port. If the address is the Service's cluster
+// IP, the claim gets top priority, so that another Service cannot steal the traffic by listing that IP as an external
+// address.
 func (r rankedRules) claimOn(at Frontend, a Action) claim {
 	if slices.Contains(r.ClusterIPs, at.Addr) {
 		return claim{"", a}

@@ -48,8 +48,8 @@ func (m *model) addStickyPool(p Pool) {
 	m.change.PutChain(c)
 }
 
-// stickyEndpoint is an endpoint with session affinity, which has a set of recent client addresses. That set is shared
-// by all endpoint pools of a Service port.
+// stickyEndpoint is an endpoint of a Service port with session affinity. Its recent clients are tracked in a single
+// nftables set, even if the endpoint belongs to several Pools of that port.
 type stickyEndpoint struct {
 	affinity string
 	timeout  time.Duration

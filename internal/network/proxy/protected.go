@@ -13,14 +13,15 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Protected lists the addresses and ports that no Service may capture with a node port, external IP or load balancer. A
-// Service that captured the API server's address could no longer be deleted, and a restart would not help, because the
-// nftables rules outlive the process.
+// Protected lists the addresses and ports that Services must not use as a node port, external IP or load balancer. For
+// example, a Service that intercepted the API server's traffic would block the very request to delete it. A restart
+// would not help, because nftables rules outlive the process.
 type Protected struct {
-	Ports map[uint16]bool         // TCP ports of the API server, the node API and etcd
-	Hosts map[netip.Addr]bool     // addresses of all nodes and control plane hosts
-	API   map[netip.AddrPort]bool // TCP addresses of API servers and an external etcd, whose ports may differ from this node's
-	Pods  []netip.Prefix          // ranges of all pods
+	Ports map[uint16]bool     // TCP ports of the API server, the node API and etcd
+	Hosts map[netip.Addr]bool // addresses of all nodes and control plane hosts
+	// API holds the TCP endpoints of the API servers and of an external etcd. They may use ports that are not in Ports.
+	API  map[netip.AddrPort]bool
+	Pods []netip.Prefix // cluster-wide pod CIDRs
 }
 
 // protectedOf returns the addresses and ports that Services must not capture. They come from the configuration, the
@@ -76,9 +77,9 @@ func (p Protected) check(at Frontend) error {
 	case onHost && at.Protocol == v1.ProtocolTCP && p.Ports[at.Port]:
 		return fmt.Errorf("port %d/TCP of the nodes is reserved for the API server, the node API or etcd", at.Port)
 	case at.Protocol == v1.ProtocolTCP && p.API[netip.AddrPortFrom(at.Addr, at.Port)]:
-		return fmt.Errorf("port %d/TCP of %s is an API server or etcd", at.Port, at.Addr)
+		return fmt.Errorf("port %d/TCP of %s is reserved for an API server or etcd", at.Port, at.Addr)
 	case onHost && at.Protocol == v1.ProtocolUDP && nft.IsTunnelPort(at.Port):
-		return fmt.Errorf("port %d/UDP of the nodes is reserved for the traffic between them", at.Port)
+		return fmt.Errorf("port %d/UDP of the nodes is reserved for node-to-node tunnels", at.Port)
 	case onHost:
 		return nil
 	case p.isPodAddress(at.Addr):

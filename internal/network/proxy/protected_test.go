@@ -48,7 +48,7 @@ func TestServicesCannotTakeProtectedAddresses(t *testing.T) {
 	}
 }
 
-func TestAnExternalIPDisturbsNoReservedPortClusterIPOrEndpoint(t *testing.T) {
+func TestExternalIPDoesNotAffectReservedPortsClusterIPsOrEndpoints(t *testing.T) {
 	w := newTables(t, 2)
 	w.models = []*model{newModel(tableID(nft.IPv4, "test"), nft.IPv4, []netip.Prefix{netip.MustParsePrefix("10.42.0.0/16")}, 6443)}
 	w.Serve(w.Path, "api", ":6443")

@@ -30,7 +30,7 @@ const (
 	syncDelay = 5 * time.Millisecond
 	// retryDelay is the backoff after the kernel rejects a transaction.
 	retryDelay = time.Second
-	// usedPortsPeriod is the interval for rechecking a load balancer port that conflicts with a host process.
+	// usedPortsPeriod is how often the proxy checks whether a host process has freed a port that a load balancer needs.
 	usedPortsPeriod = 30 * time.Second
 )
 
@@ -57,8 +57,8 @@ type Config struct {
 	Etcd []netip.AddrPort
 	// Localhost serves the ports of load balancers on the loopback addresses.
 	Localhost *localhost.Forwarder
-	// HostAnnotation is the key of the Node annotation that holds the host's address, which is not in the Node's
-	// status.
+	// HostAnnotation is the key of the Node annotation that holds the IP address of the node's host. An annotation is
+	// needed because status.addresses does not list that address.
 	HostAnnotation string
 	Filter         PacketFilter
 	Informers      informer.Factory
@@ -72,7 +72,7 @@ func (c Config) Validate() error {
 	case c.ClusterID == "" || c.Node == "":
 		return errors.New("proxy: ClusterID and Node are required")
 	case len(c.Pods) == 0 || len(c.Services) == 0:
-		return errors.New("proxy: the ranges of Pods and Services are required")
+		return errors.New("proxy: pod CIDRs (Pods) and Service CIDRs (Services) are required")
 	case c.Filter == nil || c.Informers == nil || c.Recorder == nil || c.Log == nil:
 		return errors.New("proxy: Filter, Informers, Recorder and Log are required")
 	}
@@ -95,12 +95,12 @@ type Proxy struct {
 	changedServices map[string]bool
 	allChanged      bool
 	hostsChanged    bool           // some node's addresses have changed
-	newPods         []netip.Prefix // replaces config.Pods, unless it is nil
+	newPods         []netip.Prefix // pending update of config.Pods, or nil
 
 	// Used by Run only.
 	node           Node
 	portConflicts  map[string]bool   // Services whose load balancer port is used by a host process
-	notOnLocalhost map[string]bool   // Services with a port that Localhost cannot serve
+	notOnLocalhost map[string]bool   // Services with a port that could not be opened on localhost
 	rejections     map[string]string // last reported rejection, by Service
 	panicked       map[string]bool   // Services whose compilation panicked and must be retried
 	healthChecks   map[string]HealthCheck
@@ -170,7 +170,7 @@ func (p *Proxy) watch(i cache.SharedIndexInformer, touch func(any)) error {
 	r, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: touch,
 		UpdateFunc: func(before, after any) {
-			touch(before) // an EndpointSlice may have moved from another Service
+			touch(before) // if an EndpointSlice moved between Services, resync its old Service too
 			touch(after)
 		},
 		DeleteFunc: func(o any) {
@@ -289,8 +289,9 @@ func apply(filter PacketFilter, models []*model) (failed []error) {
 	return failed
 }
 
-// takeChanged returns the keys of the Services to compile. That includes all Services if this Node changed, and those
-// with external addresses if the set of addresses that Services must not capture (Protected) changed.
+// takeChanged returns the keys of the Services that need recompiling, and clears the pending changes. A change to this
+// Node affects all Services. A change to the reserved addresses (see Protected) affects the Services with external
+// addresses.
 func (p *Proxy) takeChanged() (keys []string, err error) {
 	node := Node{Name: p.config.Node}
 	if n, err := p.nodes.Get(p.config.Node); err == nil {
@@ -377,8 +378,8 @@ func (p *Proxy) slicesOf(key string) []*discovery.EndpointSlice {
 	return all
 }
 
-// usedPorts returns the ports that host processes listen on if the Service has a load balancer on this node, and nil
-// otherwise. A conflict is reported once as an event and rechecked later.
+// usedPorts returns the ports that host processes listen on, or nil if the Service has no load balancer on this node.
+// If the Service needs one of those ports, usedPorts emits a PortInUse event, once, and marks the Service for a retry.
 func (p *Proxy) usedPorts(key string, s *v1.Service) map[ProtocolPort]bool {
 	if !isProxied(s) || !slices.ContainsFunc(loadBalancerIPs(s), func(text string) bool {
 		a, err := netip.ParseAddr(text)

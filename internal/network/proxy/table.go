@@ -17,7 +17,7 @@ func tableID(f *nft.Family, clusterID string) nft.TableID {
 // Names of sets and chains.
 const (
 	clusterIPs      = "cluster_ips"
-	hairpin         = "hairpin" // local endpoints, which may reach themselves through their Service
+	hairpin         = "hairpin" // set of local endpoints, used for hairpin NAT
 	rejectChain     = "refuse"  // rejects connections to services without endpoints
 	ownAddressChain = "own_address"
 	affinityLimit   = 65535 // maximum session affinity clients per endpoint
@@ -27,7 +27,7 @@ const (
 // map per FrontendKind.
 type lookup struct {
 	name    string
-	verdict func(Action) nft.VerdictTarget // the zero value means no verdict
+	verdict func(Action) nft.VerdictTarget // returns the action's nftables verdict, or the zero value for none
 }
 
 var lookups = []lookup{
@@ -101,13 +101,14 @@ func (m *model) addBase() {
 	for name, hook := range map[string]*nftables.ChainHook{"firewall": nftables.ChainHookPrerouting, "firewall_output": nftables.ChainHookOutput} {
 		m.base(name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityNATDest-10, m.rulesOf("firewall", nft.NewConnection()))
 	}
-	// Skip packets that were already DNATed to an endpoint, because another Service may list the endpoint's address as
-	// an external IP.
+	// Exempt packets that were already DNATed to an endpoint. Otherwise they could be rejected if another Service,
+	// which has no endpoints, lists the new destination as its external IP.
 	translated := nft.Rule{nft.DestinationTranslated(), nft.Return.Do()}
 	for name, hook := range map[string]*nftables.ChainHook{
 		"forward": nftables.ChainHookForward, "input": nftables.ChainHookInput, "output": nftables.ChainHookOutput,
 	} {
-		// Run before podnet's rule that rejects unassigned addresses.
+		// Use an early priority, so that this chain runs before the pod network's rule that rejects traffic to
+		// unassigned IPs.
 		m.base("no_endpoints_"+name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter-10, append([]nft.Rule{translated}, m.rulesOf("no_endpoints", nft.NewConnection())...))
 	}
 }
@@ -120,8 +121,9 @@ func (m *model) addNATChains() {
 		fromOutside = append(fromOutside, f.Saddr().NotIn(pods))
 	}
 	fromOutside = append(fromOutside, nft.InSet(clusterIPs, f.Daddr()), nft.SetMark(nft.MasqueradeMark))
-	// Several clusters may share a host, and a load balancer's port matches all of the host's addresses. Handle packets
-	// to this cluster's node address in an earlier chain, so that another cluster's load balancer cannot capture them.
+	// Match packets for this cluster's node address in a chain that runs before the regular NAT chains. A load balancer
+	// port matches every address of the host, so another cluster on the same host could otherwise intercept these
+	// packets.
 	var ownAddress []nft.Rule
 	for _, pods := range m.pods {
 		ownAddress = append(ownAddress, nft.Rule{f.Daddr().In(pods), nft.ToThisNode(), nft.Goto(ownAddressChain).Do()})

@@ -168,14 +168,14 @@ func TestClusterAddresses(t *testing.T) {
 	}
 }
 
-func TestFromOutsideByAClusterAddress(t *testing.T) {
+func TestExternalClientReachesClusterIP(t *testing.T) {
 	w := newTables(t, 1)
 	w.Serve(w.Pods[0], "a", ":80")
 	w.put(service("s", "10.43.0.1"), netnstest.PodAddr(0))
 	w.sees(w.Outside, "10.43.0.1:80", "a sees 10.42.0.1")
 }
 
-func TestAPodReachesItselfByItsService(t *testing.T) {
+func TestHairpinTraffic(t *testing.T) {
 	w := newTables(t, 1)
 	w.Serve(w.Pods[0], "a", ":80")
 	w.put(service("s", "10.43.0.1"), netnstest.PodAddr(0))
@@ -232,7 +232,7 @@ func TestLoadBalancers(t *testing.T) {
 	w.drops(w.Outside, "192.0.2.1:80")
 }
 
-func TestAClientStaysWithItsEndpoint(t *testing.T) {
+func TestSessionAffinity(t *testing.T) {
 	w := newTables(t, 4)
 	for i, name := range []string{"a", "b", "c"} {
 		w.Serve(w.Pods[i], name, ":80")
@@ -262,7 +262,7 @@ func TestAClientStaysWithItsEndpoint(t *testing.T) {
 }
 
 // A UDP client that keeps using one socket follows its Service's endpoints.
-func TestUDPClientsAreNotLeftBehind(t *testing.T) {
+func TestUDPClientsFollowEndpointChanges(t *testing.T) {
 	w := newTables(t, 3)
 	w.Serve(w.Pods[0], "a", ":80")
 	w.Serve(w.Pods[1], "b", ":80")
@@ -312,7 +312,7 @@ func exchange(c net.Conn) (server string) {
 }
 
 // Tools that list the host's ruleset, as firewalls do, must be able to read the Service rules.
-func TestRulesHaveWordsInNFT(t *testing.T) {
+func TestNFTCanListRules(t *testing.T) {
 	w := newTables(t, 2)
 	w.put(service("s", "10.43.0.1", nodePort, localOnly, sticky, balancer("192.0.2.0/24")), netnstest.PodAddr(0), netnstest.PodAddr6(1))
 	w.put(service("t", "10.43.0.2"), netnstest.PodAddr(0), netnstest.PodAddr(1))
@@ -327,7 +327,7 @@ func TestRulesHaveWordsInNFT(t *testing.T) {
 	})
 }
 
-func TestTheFirstServiceHasTheAddress(t *testing.T) {
+func TestFirstServiceWinsSharedExternalIP(t *testing.T) {
 	w := newTables(t, 2)
 	w.Serve(w.Pods[0], "a", ":80")
 	w.Serve(w.Pods[1], "b", ":80")
@@ -339,7 +339,7 @@ func TestTheFirstServiceHasTheAddress(t *testing.T) {
 	w.sees(w.Outside, "198.51.100.9:80", "b sees 10.42.0.1")
 }
 
-func TestTablesComeBackWithTheNextChange(t *testing.T) {
+func TestFlushedTablesAreRestoredOnNextChange(t *testing.T) {
 	w := newTables(t, 1)
 	w.Serve(w.Pods[0], "a", ":80")
 	w.put(service("s", "10.43.0.1"), netnstest.PodAddr(0))
@@ -350,7 +350,7 @@ func TestTablesComeBackWithTheNextChange(t *testing.T) {
 	}
 }
 
-func TestNothingIsLeftOfServicesThatAreGone(t *testing.T) {
+func TestDeletedServicesLeaveNoRules(t *testing.T) {
 	w := newTables(t, 1)
 	for i := range 3 {
 		w.put(service(fmt.Sprint(i), fmt.Sprintf("10.43.0.%d", i), nodePort, localOnly, sticky, balancer("192.0.2.0/24")), netnstest.PodAddr(0), netnstest.PodAddr(1))

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-func TestANodeCannotAttractTrafficForAnAddressThatItMerelyReports(t *testing.T) {
+func TestNodeCannotHijackAddressThroughItsStatus(t *testing.T) {
 	node := here
 	node.Protected = Protected{Pods: []netip.Prefix{netip.MustParsePrefix("10.42.0.0/16")}, Hosts: map[netip.Addr]bool{netip.MustParseAddr("10.42.4.1"): true}}
 	for assigned, want := range map[string][]string{

@@ -25,7 +25,8 @@ type Admitter struct {
 // SetPressure records the node's pressure conditions.
 func (a *Admitter) SetPressure(pressure map[v1.NodeConditionType]bool) { a.pressure.Store(&pressure) }
 
-// Admit returns why the node rejects the pod. If it returns nil, the pod's devices are allocated.
+// Admit runs the node's admission checks and allocates the pod's devices. It returns the rejection, or nil if the pod
+// is accepted.
 func (a *Admitter) Admit(pod *v1.Pod) *podlife.Admission {
 	node := Node{ShuttingDown: a.ShuttingDown(), Sysctls: a.Sysctls, AppArmor: hostapparmor.HostSupports()}
 	if pressure := a.pressure.Load(); pressure != nil {

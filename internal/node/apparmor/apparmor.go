@@ -1,4 +1,4 @@
-// Package apparmor decides whether a node can enforce the AppArmor profiles of a pod. It is pure.
+// Package apparmor decides whether a node can enforce the AppArmor profiles of a pod. It performs no I/O.
 package apparmor
 
 import (

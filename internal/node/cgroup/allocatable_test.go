@@ -35,7 +35,7 @@ func TestAllPodsShareALimit(t *testing.T) {
 	}
 }
 
-func TestHugeCPULimitIsOneThatTheKernelAccepts(t *testing.T) {
+func TestHugeCPULimitIsClampedToKernelMaximum(t *testing.T) {
 	tree, root := openV2(t)
 	if err := tree.Ensure(burstable(), &runtimeapi.LinuxContainerResources{CpuQuota: math.MaxInt64}); err != nil {
 		t.Fatal(err)

@@ -61,8 +61,8 @@ func Config(pod *v1.Pod, c *v1.Container, node Node, in Input) (*runtimeapi.Cont
 	}, nil
 }
 
-// withIDMappings sets the ID mappings of the pod's user namespace on the volume mounts, so that
-// root in the pod owns the files that root owns on the host.
+// withIDMappings turns the volume mounts into ID-mapped mounts for the pod's user namespace. Files owned by root on the
+// host then appear as owned by root in the pod.
 func withIDMappings(mounts []*runtimeapi.Mount, userns *runtimeapi.UserNamespace) []*runtimeapi.Mount {
 	for _, m := range mounts {
 		m.UidMappings, m.GidMappings = userns.GetUids(), userns.GetGids()

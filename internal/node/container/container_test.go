@@ -116,7 +116,7 @@ func TestEnvironment(t *testing.T) {
 	}
 }
 
-func TestEnvironmentNamesWhatIsMissing(t *testing.T) {
+func TestEnvironmentErrorNamesMissingSource(t *testing.T) {
 	for name, c := range map[string]struct {
 		from v1.EnvVarSource
 		want string

@@ -26,7 +26,7 @@ type Sources struct {
 type Env struct {
 	values map[string]string
 	order  []string
-	size   int // total size of all assignments, overridden ones included
+	size   int // total bytes of all variables set so far, including values that were later overwritten
 }
 
 var errEnvTooLarge = fmt.Errorf("the environment exceeds %d bytes, more than a process can be given", expand.MaxExecSize)

@@ -42,7 +42,7 @@ func readEnvFile(volume, path, key string) (string, error) {
 	bounded := &io.LimitedReader{R: file, N: maxEnvFile + 1}
 	value, err := findEnvValue(bounded, key)
 	if bounded.N == 0 {
-		return "", fmt.Errorf("the key is not within the first %d bytes", maxEnvFile)
+		return "", fmt.Errorf("key not found in the first %d bytes of the env file", maxEnvFile)
 	}
 	return value, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-func TestStaticPodsNeedNoAdmission(t *testing.T) {
+func TestStaticPodPriorityAndAppArmorApplyWithoutAPIServer(t *testing.T) {
 	pod := testPod()
 	pod.Annotations = map[string]string{podlife.AnnotationSource: "file", v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix + "c": "localhost/strict"}
 	pod.Spec.PriorityClassName = "system-node-critical"

@@ -76,8 +76,8 @@ func LogLinkName(pod *v1.Pod, containerName, id string) string {
 	return fitFileName("", pod.Name, "_"+pod.Namespace+"_"+containerName+"-"+id+".log")
 }
 
-// LogLinkPattern returns a glob that matches all of the pod's LogLinkNames. For a long name it may also match those of
-// pods whose names share a prefix.
+// LogLinkPattern returns a glob that matches the names of all of the pod's log symlinks. Long pod names are truncated,
+// so the glob may also match the symlinks of another pod with the same name prefix.
 func LogLinkPattern(pod *v1.Pod) string {
 	const neverShortened = 50 // LogLinkName keeps at least this many bytes of the pod name
 	name := pod.Name

@@ -88,8 +88,8 @@ func setSwapLimit(r *runtimeapi.LinuxContainerResources, node Node, bytes int64)
 	}
 }
 
-// swapLimit returns how much swap the container may use, in bytes: none by default; with LimitedSwap, the fraction of
-// the node's swap that equals the container's fraction of the node's memory (KEP-2400).
+// swapLimit returns how much swap the container may use, in bytes. The default is 0. With LimitedSwap, an eligible
+// container gets (memory request / node memory) × node swap, as in KEP-2400.
 func swapLimit(pod *v1.Pod, c *v1.Container, node Node) int64 {
 	request, limit := c.Resources.Requests.Memory(), c.Resources.Limits.Memory()
 	if !node.Limits.LimitedSwap || !node.CgroupV2 || podlife.IsCritical(pod) || node.MemoryBytes <= 0 ||
@@ -192,7 +192,7 @@ func OOMScore(pod *v1.Pod, c *v1.Container, capacity int64) int64 {
 		return oomBestEffort - 1
 	}
 	request := c.Resources.Requests.Memory().Value() + shareOfPodRequest(pod)
-	if isSidecar(pod, c) { // a sidecar is killed no earlier than the main containers
+	if isSidecar(pod, c) { // the OOM killer must not pick a sidecar before the main containers
 		least := int64(-1)
 		for _, main := range pod.Spec.Containers {
 			if r := main.Resources.Requests.Memory().Value() + shareOfPodRequest(pod); least < 0 || r < least {

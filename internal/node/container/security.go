@@ -37,7 +37,9 @@ func effectiveSecurityContext(pod *v1.Pod, c *v1.Container) *v1.SecurityContext 
 	if c.SecurityContext != nil {
 		out = c.SecurityContext.DeepCopy()
 	}
-	if out.AppArmorProfile == nil { // the API server copies the annotation to the field, but not for static pods
+	// Fall back to the deprecated AppArmor annotation. The API server normally converts it to the field, but static
+	// pods bypass the API server.
+	if out.AppArmorProfile == nil {
 		out.AppArmorProfile = pods.AppArmorFromAnnotation(pod.Annotations[v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix+c.Name])
 	}
 	p := pod.Spec.SecurityContext
@@ -78,7 +80,8 @@ func checkNonRoot(pod *v1.Pod, c *v1.Container, sc *v1.SecurityContext, image Im
 		return nil
 	case image.UID != nil && *image.UID == 0:
 		return fmt.Errorf("container has runAsNonRoot and image will run as root %s", where)
-	case image.UID != nil && (*image.UID < 0 || *image.UID > math.MaxInt32): // a runtime might truncate the UID to 0
+	// Reject out-of-range UIDs, which a runtime might truncate to 0 (root).
+	case image.UID != nil && (*image.UID < 0 || *image.UID > math.MaxInt32):
 		return fmt.Errorf("container has runAsNonRoot and image has an invalid user id (%d) %s", *image.UID, where)
 	case image.UID == nil && image.Name != "":
 		return fmt.Errorf("container has runAsNonRoot and image has non-numeric user (%s), cannot verify user is non-root %s", image.Name, where)

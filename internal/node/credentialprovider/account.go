@@ -99,7 +99,8 @@ func (p *Providers) runWithToken(ctx context.Context, plugin provider, id *ident
 	return response, nil
 }
 
-// checkTokenAttributes validates t by calling reject(violated, message) once per rule.
+// checkTokenAttributes validates t. For each validation rule, it passes the callback whether the rule is violated and
+// the error message to report if so.
 func checkTokenAttributes(t *kubelet.ServiceAccountTokenAttributes, reject func(bool, string)) {
 	reject(t.ServiceAccountTokenAudience == "", "tokenAttributes.serviceAccountTokenAudience is required")
 	reject(t.CacheType != kubelet.TokenServiceAccountTokenCacheType && t.CacheType != kubelet.ServiceAccountServiceAccountTokenCacheType,

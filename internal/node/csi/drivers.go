@@ -48,9 +48,9 @@ func (d *driver) supportsStaging() bool {
 	return d.capabilities[pb.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME]
 }
 
-// pathFor translates a host path below Config.Plugins or Config.Pods to the path that the driver sees. If the
-// driver's socket is below /var/lib/kubelet, its container mounts only that directory, so the path is rewritten to
-// the equivalent below /var/lib/kubelet.
+// pathFor translates a host path below Config.Plugins or Config.Pods to the path that the CSI driver sees. A driver
+// whose socket is in /var/lib/kubelet is assumed to see only that directory, so it gets the equivalent path there.
+// Other drivers get the path unchanged.
 func (m *Manager) pathFor(d *driver, path string) string {
 	if m.cfg.Kubelet == "" || !strings.HasPrefix(d.endpoint, m.cfg.Kubelet+"/") {
 		return path

@@ -26,7 +26,7 @@ func (m *Manager) Expand(ctx context.Context, v *Volume, dir string) error {
 	release := m.lockVolume(volumeID{v.driver(), v.handle()})
 	defer release()
 	if r, err := readRecord(dir); err != nil || r == nil {
-		return err // the volume has been unmounted
+		return err // a missing vol_data.json means that the volume was unmounted, so there is nothing to expand
 	}
 	claims := expansion.Claims{Node: m.cfg.Node, Client: m.cfg.Client, Events: m.cfg.Events}
 	return claims.Expand(ctx, v.Pod, v.Persistent.Name, func(volume *v1.PersistentVolume, size resource.Quantity) error {

@@ -22,8 +22,8 @@ import (
 // the timeout; a retry then completes it, or Unmount undoes it.
 const callTime = 2 * time.Minute
 
-// appearTime is how long a volume may take to appear after its driver has published it. Some drivers mount asynchronously,
-// so a container started immediately would not see the mount.
+// appearTime is how long to wait for a mount to appear after NodePublishVolume returns. Some drivers mount
+// asynchronously, and a container that started too early would not see the volume.
 const appearTime = time.Second
 
 // Mounted is the result of Mount.
@@ -91,8 +91,8 @@ func (m *Manager) Mount(ctx context.Context, v *Volume, dir string, republish bo
 	return out, awaitPublished(ctx, out.Path, v.block())
 }
 
-// awaitPublished waits up to appearTime for the volume to appear at path. A timeout is not an error, because some drivers
-// write files there without mounting anything.
+// awaitPublished waits briefly (appearTime) for the volume to be mounted at path. A timeout is not an error, because
+// some drivers only write files to the directory and never mount anything.
 func awaitPublished(ctx context.Context, path string, block bool) error {
 	for deadline := time.Now().Add(appearTime); ; {
 		there, err := published(path, block)
@@ -239,7 +239,8 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	return m.reportInUse(ctx)
 }
 
-// unpublish calls the driver even if the path is missing, because an earlier call may have failed halfway.
+// unpublish calls NodeUnpublishVolume and removes the target path. It calls the driver even if the mount directory is
+// missing, because an earlier attempt may have failed halfway. It does nothing for a missing block device file.
 func (m *Manager) unpublish(ctx context.Context, d *driver, r *record, path string) error {
 	_, missing := os.Lstat(path)
 	if filepath.Base(path) == deviceFile && errors.Is(missing, fs.ErrNotExist) {

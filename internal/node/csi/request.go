@@ -93,8 +93,8 @@ func (v *Volume) accessMode() v1.PersistentVolumeAccessMode {
 	return v.Persistent.Spec.AccessModes[0]
 }
 
-// capability builds the VolumeCapability for a driver request. The group parameter is the pod's fsGroup or nil, and
-// is passed only to drivers that support VOLUME_MOUNT_GROUP.
+// capability builds the VolumeCapability for a CSI request. If the driver supports VOLUME_MOUNT_GROUP, the result
+// includes the pod's fsGroup (the last argument, which may be nil).
 func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]bool, group *int64) *pb.VolumeCapability {
 	c := &pb.VolumeCapability{AccessMode: &pb.VolumeCapability_AccessMode{
 		Mode: accessMode(v.accessMode(), capabilities[pb.NodeServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER]),

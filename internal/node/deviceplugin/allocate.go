@@ -73,7 +73,8 @@ func (m *Manager) requestsDevices(pod *v1.Pod) bool {
 	return false
 }
 
-// releaseEnded frees the devices of other pods that have terminated, and reports whether the pod itself has devices.
+// releaseEnded frees the devices of all terminated pods except the given pod. It reports whether the given pod already
+// has devices.
 func (m *Manager) releaseEnded(pod types.UID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -114,8 +115,8 @@ func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, err
 	return out, nil
 }
 
-// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no plugin. The podDevices
-// argument holds the devices allocated to the pod so far.
+// allocate requests n devices from the resource's plugin. It returns nil if the resource has no plugin. The "earlier"
+// parameter holds the devices already allocated to the pod.
 func (m *Manager) allocate(ctx context.Context, earlier podDevices, resource string, n int, reusable map[string]bool) (*allocation, error) {
 	m.mu.Lock()
 	p := m.plugins[resource]

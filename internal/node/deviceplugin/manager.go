@@ -140,8 +140,8 @@ func (m *Manager) removeCapacityLater(name string, p *plugin) {
 	})
 }
 
-// publish runs the steps that propagate a change of a resource's devices. If a step panics, the panic is recovered and
-// the remaining steps still run.
+// publish runs the given callbacks after a resource's devices have changed, for example to save state and update the
+// node status. A panic in one callback is recovered, and the others still run.
 func (m *Manager) publish(name string, steps ...func()) {
 	for _, step := range steps {
 		contain.Do("deviceplugin", name, step)

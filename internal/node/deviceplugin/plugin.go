@@ -19,9 +19,10 @@ const dialTimeout = 10 * time.Second
 // callTimeout is the timeout of each call to a plugin, except ListAndWatch.
 const callTimeout = pb.KubeletPreStartContainerRPCTimeoutInSecs * time.Second
 
-// plugin is the state of a resource whose plugin has registered, possibly before an agent restart. Manager.mu guards it.
+// plugin is the state of the device plugin for one resource. It is created at registration, or restored from disk after
+// an agent restart. It is guarded by Manager.mu.
 type plugin struct {
-	devices     map[string]bool // device ID → allocatable; all false while no endpoint is connected
+	devices     map[string]bool // whether each device ID is allocatable; all false while the plugin is disconnected
 	unhealthy   map[string]bool // the devices that were last reported as unhealthy
 	endpoints   []*endpoint     // oldest first
 	connections int             // total number of endpoints ever connected

@@ -44,8 +44,8 @@ type podClaim struct {
 	generated bool // created from a template; the pod must be the claim's owner
 }
 
-// claimsOf returns the claims of a pod, including the one that the scheduler has created for extended resources. It
-// omits entries for which no ResourceClaim had to be created.
+// claimsOf returns the pod's ResourceClaims, including the claim that the scheduler creates for extended resources. It
+// skips an entry of spec.resourceClaims if the pod status shows that the entry needs no claim.
 func claimsOf(pod *v1.Pod) ([]podClaim, error) {
 	var out []podClaim
 	for i := range pod.Spec.ResourceClaims {

@@ -102,8 +102,8 @@ func (d *driver) unprepare(ctx context.Context, claims []*pb.Claim) error {
 	return checkResponse("NodeUnprepareResources", claims, resp.GetClaims())
 }
 
-// callError returns a plain error with the RPC name as a prefix. If it wrapped the gRPC error, users would see only
-// the gRPC status message, without the prefix.
+// callError formats a gRPC error as "<RPC name>: <message>". It deliberately does not wrap err: wrapped gRPC errors are
+// reduced to their status message before users see them, which would lose the RPC name.
 func callError(call string, err error) error {
 	return fmt.Errorf("%s: %s", call, status.Convert(err).Message())
 }

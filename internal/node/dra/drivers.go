@@ -28,7 +28,9 @@ func (m *Manager) Register(_ context.Context, p plugins.Plugin) (release func(co
 	all := append(m.drivers[p.Name], d)
 	slices.SortStableFunc(all, func(a, b *driver) int { return a.Started.Compare(b.Started) })
 	m.drivers[p.Name] = all
-	if m.lost[p.Name].IsZero() { // its slices were deleted, but this instance may publish new ones
+	// A zero time means that the driver's ResourceSlices were already cleaned up. Clear that marker, because the new
+	// instance may publish slices that need cleanup later.
+	if m.lost[p.Name].IsZero() {
 		delete(m.lost, p.Name)
 	}
 	m.updateLost(p.Name)

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-func TestAPanicAboutAHealthReportLeavesTheManagerUsable(t *testing.T) {
+func TestManagerSurvivesPanicDuringHealthReport(t *testing.T) {
 	dir := shortDir(t)
 	r := start(t, dir, fake.NewClientset(allocated("one", "p")))
 	plugin := &testDriver{services: []string{pb.DRAPluginService, healthapi.DRAResourceHealthService}, reports: make(chan *healthapi.DeviceHealth)}

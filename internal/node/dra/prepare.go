@@ -32,8 +32,8 @@ func (m *Manager) Prepare(ctx context.Context, pod *v1.Pod) error {
 		}
 		claims = append(claims, c)
 	}
-	// Check that all drivers are registered before saving the claims. A saved claim must be unprepared by its driver,
-	// so a missing driver would block the pod's deletion.
+	// Check that all drivers are registered before saving the claims. Once a claim is saved, the pod cannot be deleted
+	// until the claim's driver has unprepared it.
 	drivers := map[string]*driver{}
 	for _, c := range claims {
 		for name := range c.Drivers {
@@ -174,8 +174,9 @@ func (m *Manager) Unprepare(ctx context.Context, pod types.UID) error {
 	return m.save()
 }
 
-// beginRelease returns the claims that only this pod uses, and keeps other pods from starting to use them. It removes
-// the pod from the users of shared claims, and reports whether the pod has any claims.
+// beginRelease starts releasing the pod's claims. It removes the pod from claims that other pods also use. It returns
+// the remaining claims for the caller to unprepare, and marks them so that no new pod can use them. The boolean is
+// false if the pod has no claims.
 func (m *Manager) beginRelease(pod types.UID) (last []*claim, found bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	podresources "k8s.io/kubelet/pkg/apis/podresources/v1"
 )
 
-// DynamicResources returns the devices that the container has, by claim. There are none before the
-// pod is prepared.
+// DynamicResources returns the container's DRA devices, grouped by ResourceClaim. The result is empty until the pod's
+// claims have been prepared.
 func (m *Manager) DynamicResources(pod *v1.Pod, c *v1.Container) (out []*podresources.DynamicResource) {
 	_ = m.eachDevice(pod, c, func(u use, driver string, d device) {
 		at := slices.IndexFunc(out, func(r *podresources.DynamicResource) bool { return r.GetClaimName() == u.claim })

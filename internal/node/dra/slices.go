@@ -11,14 +11,14 @@ import (
 
 // Timing of the cleanup of ResourceSlices whose driver is gone.
 const (
-	// sliceRetention matches the kubelet's value. It is long enough to replace a driver, but short enough that few pods
-	// are scheduled to devices whose driver is gone.
+	// sliceRetention is how long ResourceSlices are kept after their driver disconnects, as in the kubelet. It is long
+	// enough for a driver upgrade, but short enough that few pods are scheduled to unusable devices.
 	sliceRetention = 30 * time.Second
 	retryInterval  = 5 * time.Second
 )
 
-// findSlices schedules the deletion of ResourceSlices left from before the agent started. A driver keeps its slices
-// by registering in time.
+// findSlices lists the node's ResourceSlices at startup and schedules their deletion. The deletion is canceled if their
+// driver registers in time. findSlices returns false if the list request failed.
 func (m *Manager) findSlices(ctx context.Context) (done bool) {
 	found, err := m.cfg.Client.ResourceV1().ResourceSlices().List(ctx, m.slicesOf(""))
 	if err != nil {

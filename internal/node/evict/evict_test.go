@@ -158,7 +158,7 @@ func TestDecideProperties(t *testing.T) {
 	})
 }
 
-func TestManagerTurn(t *testing.T) {
+func TestManagerReconcile(t *testing.T) {
 	left := uint64(50 * mi)
 	var evicted []types.UID
 	var conditions []int
@@ -191,7 +191,7 @@ func TestManagerTurn(t *testing.T) {
 	}
 }
 
-func TestLimitsAreLookedAtEveryTurn(t *testing.T) {
+func TestLimitsAreCheckedOnEveryReconcile(t *testing.T) {
 	measured := 0
 	m, err := New(Config{
 		Node:    func(context.Context) (*statsapi.NodeStats, error) { return &statsapi.NodeStats{}, nil },

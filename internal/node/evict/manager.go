@@ -52,8 +52,8 @@ type Config struct {
 	Log          *slog.Logger
 }
 
-// Manager monitors the node's resources and evicts pods. Only the cfg and pressure fields may be accessed
-// outside Run's goroutine.
+// Manager monitors the node's resources and evicts pods. Its fields belong to the goroutine that calls Run, except for
+// m.cfg and m.pressure, which any goroutine may read.
 type Manager struct {
 	cfg      Config
 	memory   Memory
@@ -99,7 +99,8 @@ func (m *Manager) Run(ctx context.Context) error {
 // reconcile runs one round of eviction. It calls Decide up to three times, because Decide may first ask for unused images to be
 // removed and for pod usage to be measured.
 func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
-	// Check this before reading the node stats. If an evicted pod is gone, the stats then include the resources it freed.
+	// Check for evicted pods that are still stopping before reading the node stats. In the opposite order, a pod could
+	// finish in between, and the stats would miss the resources that it freed.
 	waiting := m.awaitsEvicted(now)
 	node, err := m.cfg.Node(ctx)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-func TestPressureIsAProblemForAsLongAsItKeepsPodsAway(t *testing.T) {
+func TestProblemIsReportedWhilePressureBlocksPods(t *testing.T) {
 	capacity, available := uint64(100<<30), uint64(3<<30)
 	m, err := New(Config{
 		Node: func(context.Context) (*statsapi.NodeStats, error) {

@@ -72,13 +72,14 @@ type Threshold struct {
 	MinReclaim Amount
 }
 
-// LargeDisk caps the disk size to which the default percentage thresholds are applied. Without the cap, upstream's
-// percentages, meant for a dedicated disk, would block pods on a large shared disk that still has 100 GB free.
+// LargeDisk is the largest disk size used to compute the default eviction thresholds: on a bigger disk, "10%" means 10%
+// of LargeDisk. Upstream's percentages assume a dedicated disk, and would report disk pressure on a large shared disk
+// that still has 100 GB free.
 const LargeDisk = 40 << 30
 
-// DefaultThresholds returns the kubelet's default thresholds, with the disk size capped at LargeDisk. The imagefs
-// thresholds are omitted if images share the node's file system, because the imagefs threshold (15%) would always trigger
-// before the nodefs threshold (10%).
+// DefaultThresholds returns the kubelet's default eviction thresholds, with disk percentages applied to at most
+// LargeDisk bytes. It includes the imagefs thresholds only if images have a separate file system. On a shared one,
+// imagefs.available (15%) would always trigger before nodefs.available (10%).
 func DefaultThresholds(separateImageFS bool) []Threshold {
 	out := []Threshold{
 		{Signal: MemoryAvailable, Amount: Amount{Quantity: resource.MustParse("100Mi")}},

@@ -57,14 +57,14 @@ func (e *Executor) providedCredentials(ctx context.Context, pod *v1.Pod, image s
 type credential struct {
 	secret   string    // name of the Secret; "" for credentials from a provider
 	uid      types.UID // UID of the Secret, or of the service account that a provider used
-	provider string    // source for messages: the plugin's name or the config file's path
+	provider string    // plugin name or Docker config file path, shown in error messages
 	registry string    // host[:port][/path]; "*" matches within one DNS label
 	auth     *runtimeapi.AuthConfig
 }
 
-// keys returns the identifiers under which pulls with this credential are recorded. A pull secret has two: a hash of
-// the credential, and the Secret's UID, which survives a password change. A provider's credential has its service
-// account UID. Node-wide credentials have no keys.
+// keys returns the identifiers that represent this credential in the image pull records. For a pull secret, they are a
+// hash of the credential and the Secret's UID; the UID still matches after a password change. For a credential that a
+// plugin issued to a service account, the key is the account's UID. Node-wide credentials have no keys.
 func (c credential) keys() []string {
 	if c.secret == "" && c.uid == "" {
 		return nil
@@ -95,8 +95,8 @@ func parseSecret(s *v1.Secret) []credential {
 	return out
 }
 
-// matchingCredentials returns the credentials for the image: the host matches and the path is a
-// prefix. The longest entry comes first.
+// matchingCredentials returns the credentials whose registry pattern (host and optional path prefix) matches the image.
+// The longest pattern comes first.
 func matchingCredentials(all []credential, image string) []credential {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {

@@ -103,7 +103,7 @@ type Executor struct {
 
 	configMaps lastRead[*v1.ConfigMap]
 	secrets    lastRead[*v1.Secret]
-	handlers   lastRead[string] // by RuntimeClass
+	handlers   lastRead[string] // cached runtime handler of each RuntimeClass
 }
 
 // New returns an Executor.

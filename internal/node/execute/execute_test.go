@@ -83,8 +83,8 @@ func (r passwordRegistry) PullImage(_ context.Context, request *runtimeapi.PullI
 	return nil, status.Error(codes.NotFound, "not found")
 }
 
-// TestPullErrorOfTheRightPassword checks that a wrong tag is reported as such if any of the pod's pull secrets is right.
-func TestPullErrorOfTheRightPassword(t *testing.T) {
+// TestPullReportsErrorFromValidCredentials checks that an unknown tag is reported as NotFound if any pull secret is valid.
+func TestPullReportsErrorFromValidCredentials(t *testing.T) {
 	right, wrong := credential{auth: &runtimeapi.AuthConfig{Password: "right"}}, credential{auth: &runtimeapi.AuthConfig{Password: "wrong"}}
 	e := New(Config{Images: passwordRegistry{password: "right"}})
 	for _, c := range []struct {
@@ -114,8 +114,8 @@ func (r brokenRuntime) StartContainer(context.Context, *runtimeapi.StartContaine
 	return nil, status.Error(codes.Unknown, "no such command")
 }
 
-// TestAFailedStartIsNoCancelledOne checks that a start's error gets its event although the action was cancelled meanwhile.
-func TestAFailedStartIsNoCancelledOne(t *testing.T) {
+// TestFailedStartIsNotReportedAsCancelled checks that a start's error gets its event although the action was cancelled meanwhile.
+func TestFailedStartIsNotReportedAsCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	e := New(Config{Runtime: brokenRuntime{noticed: cancel}, Clock: clock.RealClock{}, Log: slog.New(slog.DiscardHandler)})
 	request := Request{Pod: &v1.Pod{}, Action: podlife.Action{Kind: podlife.StartContainer, ContainerID: "c"}}

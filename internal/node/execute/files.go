@@ -27,7 +27,7 @@ func (e *Executor) mounts(ctx context.Context, r Request, c *v1.Container, env *
 	if err != nil {
 		return nil, err
 	}
-	for i, m := range mounts { // in the order of c.VolumeMounts
+	for i, m := range mounts { // mounts[i] corresponds to c.VolumeMounts[i]
 		if m.Image != nil {
 			m.Image.Image = r.Action.VolumeRefs[c.VolumeMounts[i].Name]
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pullerror"
 )
 
-func TestPullHintFollowsTheClass(t *testing.T) {
+func TestPullHintMatchesErrorClass(t *testing.T) {
 	// The message would mislead any matching of text.
 	typed := func(class pullerror.Class, host string) error {
 		return pullerror.Failure{Class: class, Host: host}.Status(codes.Unknown, "403 Forbidden: not found")

@@ -22,7 +22,7 @@ func (noisyRuntime) ExecSync(context.Context, *runtimeapi.ExecSyncRequest) (*run
 	return &runtimeapi.ExecSyncResponse{ExitCode: 7, Stdout: output, Stderr: output}, nil
 }
 
-func TestErrorOfAHookIsShort(t *testing.T) {
+func TestHookErrorIsTruncated(t *testing.T) {
 	hook := &v1.LifecycleHandler{Exec: &v1.ExecAction{Command: []string{"sh", strings.Repeat("x", 1<<20)}}}
 	pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Lifecycle: &v1.Lifecycle{PostStart: hook}}}}}
 	err := New(Config{Runtime: noisyRuntime{}}).runHook(t.Context(), Request{Pod: pod, Action: podlife.Action{Container: "c", Hook: podlife.PostStart}})

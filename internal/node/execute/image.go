@@ -94,8 +94,9 @@ func (e *Executor) pull(ctx context.Context, r Request, image *runtimeapi.ImageS
 	return out
 }
 
-// pullWithAny tries each credential in turn, then an anonymous pull, and returns the credential that succeeded. If all
-// fail, it returns the first error, unless that is an access denial and a later credential failed for another reason.
+// pullWithAny tries to pull with each credential in turn, then anonymously, and returns the credential that succeeded.
+// If every attempt fails, it returns the first error from an authenticated attempt that was not "access denied". If
+// there is no such error, it returns the first attempt's error.
 func (e *Executor) pullWithAny(ctx context.Context, request *runtimeapi.PullImageRequest, credentials []credential) (*runtimeapi.PullImageResponse, credential, error) {
 	var failure error
 	for _, c := range append(credentials, credential{}) {

@@ -12,9 +12,9 @@ import (
 	"github.com/proa-project/proa/internal/node/container"
 )
 
-// linkLog creates a symlink in LogLinks to the log of the container being started. Log collectors read the pod,
-// the namespace, the container and its ID from the link's name. The link is relative, so that it resolves wherever
-// the directories of links and logs are mounted together.
+// linkLog creates a symlink in the LogLinks directory to the log of the container being started. Log collectors parse
+// the pod, namespace, container name and container ID from the symlink's name. The target is a relative path, so the
+// symlink still works when both directories are mounted under another parent.
 func (e *Executor) linkLog(r Request, id string) error {
 	if e.LogLinks == "" {
 		return nil

@@ -14,10 +14,9 @@ import (
 type Volumes interface {
 	// Groups returns the supplemental groups that the pod's PersistentVolumes ask for.
 	Groups(pod *v1.Pod) []int64
-	// Setup sets up all volumes of the pod. It is called before the sandbox is created, again after
-	// a failure, and again when the pod's labels or annotations have changed (downward API volumes
-	// contain them). From then until TearDown the implementation keeps the content up to date:
-	// changed ConfigMaps and Secrets, tokens that expire.
+	// Setup sets up all volumes of the pod. It is called before the sandbox is created, and retried on failure. It is
+	// also called when the pod's labels or annotations change, to refresh downward API volumes. Until TearDown, the
+	// implementation must keep ConfigMap and Secret volumes up to date and renew expiring tokens.
 	//
 	// The error is shown as the message of a FailedMount event, in upstream's wording:
 	// `MountVolume.SetUp failed for volume "x" : configmap "y" not found`. Several errors are
@@ -69,8 +68,8 @@ type Claims interface {
 	Present() []types.UID
 }
 
-// VolumeChanges is an optional interface of Volumes. It reports that the reason for a failed Setup may be gone (a
-// ConfigMap was created), so that the agent retries immediately.
+// VolumeChanges may be implemented by a Volumes to trigger an immediate retry of a failed Setup, for example when a
+// missing ConfigMap is created.
 type VolumeChanges interface {
 	// Run invokes the callback for each pod whose Setup should be retried, until ctx is canceled.
 	Run(ctx context.Context, changed func(types.UID)) error

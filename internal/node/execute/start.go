@@ -14,9 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// runContainerError is the status reason for a container that the runtime failed to start. It is
-// reported even if the start was canceled in the meantime because the pod is terminating, so that the
-// real error is not hidden.
+// runContainerError is the status reason for a container that the runtime failed to start. If a start fails and is also
+// canceled by pod termination, this reason is reported instead of the cancellation, so that users see the real error.
 const runContainerError = "RunContainerError"
 
 // startContainer creates and starts a container. If the container was created before an agent crash, it is only

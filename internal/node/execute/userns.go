@@ -114,9 +114,9 @@ func (u *Userns) free(reserved []idRange) (idRange, bool) {
 	return idRange{}, false
 }
 
-// subordinateRanges returns the ID ranges that the files assign to host users. Pods must avoid these ranges, or such a
-// user could signal their processes and read their files. The ranges of the user "kubelet" are skipped, because upstream
-// reserves them for pods.
+// subordinateRanges returns the ID ranges that the subuid and subgid files assign to host users. Pods must not use
+// these IDs, because the owner of a range could signal the pod's processes and read its files. Ranges of the "kubelet"
+// user are omitted, since by upstream convention they are meant for pods.
 func subordinateRanges(files []string) ([]idRange, error) {
 	var ranges []idRange
 	for _, file := range files {

@@ -93,8 +93,8 @@ func expanded(claim *v1.PersistentVolumeClaim, size resource.Quantity) map[strin
 	}
 }
 
-// gRPC codes meaning that the operation may still be in progress (unfinished), or that expansion to this size can never
-// succeed (infeasible).
+// Classes of gRPC error codes from CSI drivers. After an "unfinished" code, the operation may still be in progress.
+// After an "infeasible" code, expansion to the requested size can never succeed.
 var (
 	unfinished = []codes.Code{codes.Canceled, codes.DeadlineExceeded, codes.Unavailable, codes.ResourceExhausted, codes.Aborted}
 	infeasible = []codes.Code{codes.InvalidArgument, codes.OutOfRange, codes.NotFound}
@@ -104,9 +104,9 @@ var (
 // operation did not take effect.
 func MayBeActive(err error) bool { return slices.Contains(unfinished, status.Code(err)) }
 
-// failed returns the claim status patch that reports why the driver did not expand the volume. The patch marks the
-// resize as infeasible if the error is permanent, or if the user has requested another size since an earlier failure.
-// The resize controller then starts over with the requested size.
+// failed returns the PVC status patch for a failed expansion, or nil if no update is needed. The patch sets
+// NodeResizeInfeasible in two cases: the error is permanent, or the expansion has failed before and the user now
+// requests a different size. That status makes the resize controller start over with the requested size.
 func failed(claim *v1.PersistentVolumeClaim, size resource.Quantity, cause error) map[string]any {
 	code := status.Code(cause)
 	if MayBeActive(cause) {

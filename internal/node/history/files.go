@@ -59,7 +59,7 @@ type Files struct {
 	lines map[types.UID]int
 }
 
-// Open creates the directory if needed.
+// Open returns the history store in dir, creating the directory if needed.
 func Open(dir string) (*Files, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open histories: %w", err)
@@ -180,7 +180,7 @@ func (f *Files) append(uid types.UID, flags int, data []byte) error {
 	}
 	file, err := os.OpenFile(f.path(uid), os.O_CREATE|os.O_WRONLY|flags, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the cluster's data directory has been removed
+		return nil // nothing to save to: the cluster's data directory was removed
 	}
 	if err != nil {
 		return fmt.Errorf("save history: %w", err)

@@ -19,7 +19,8 @@ const (
 	maxSpans   = 500
 	// keptFromStart is how many of the pod's earliest entries survive when a long history is trimmed.
 	keptFromStart = 60
-	// maxText is the byte limit for each message. Messages can quote hooks, probes, registries and the pod spec.
+	// maxText is the maximum length of a message, in bytes. Messages may contain arbitrarily long text from hooks,
+	// probes, registries or the pod spec.
 	maxText = 2 << 10
 )
 
@@ -27,7 +28,7 @@ const (
 type Span struct {
 	Lane string    `json:"lane,omitempty"` // container name, or "" for the pod itself
 	Kind Kind      `json:"kind"`
-	ID   string    `json:"id"` // matches later observations of the same state to this span
+	ID   string    `json:"id"` // identifies the state; the span stays open while the same ID is observed
 	From time.Time `json:"from"`
 	To   time.Time `json:"to,omitzero"` // zero while the span is open
 	Note string    `json:"note,omitempty"`

@@ -17,8 +17,8 @@ const SubPaths = "volume-subpaths"
 
 // UnmountBinds unmounts the bind mounts at or below path in a pod's directory, and their copies in /var/lib/kubelet.
 //
-// A bind mount shares a peer group with its source, so unmounting a submount would propagate to the host's original
-// mount. UnmountBinds therefore makes the mounts private first.
+// UnmountBinds first makes the mounts private (MS_PRIVATE). Otherwise, unmounting a submount of a bind mount would
+// propagate back to the bind source and unmount the host's own mount too.
 func UnmountBinds(podDir, path string) error {
 	mounts, err := mountsInPod(podDir, path)
 	if err != nil {
@@ -36,15 +36,17 @@ func UnmountBinds(podDir, path string) error {
 	return errors.Join(errs...)
 }
 
-// LeavePeerGroups sets private propagation on each listed mount that has children, so that unmounting the children
-// does not propagate to the host's originals.
+// LeavePeerGroups makes each listed mount private (MS_PRIVATE) if it has submounts. The submounts can then be unmounted
+// without the unmount propagating to the host directory that they were bind-mounted from.
 func LeavePeerGroups(mounts []*mountinfo.Info) error {
 	hasChildren := map[int]bool{}
 	for _, m := range mounts {
 		hasChildren[m.Parent] = true
 	}
 	for _, m := range mounts {
-		if !hasChildren[m.ID] { // skip leaf mounts: mount(2), unlike umount(2), can block on an unreachable file server
+		// Skip mounts without submounts. They need no change, and calling mount(2) on them could hang if their file
+		// server is unreachable. The later umount(2) does not have that problem.
+		if !hasChildren[m.ID] {
 			continue
 		}
 		if err := unix.Mount("", m.Mountpoint, "", unix.MS_PRIVATE|unix.MS_REC, ""); !succeededOrGone(err) {
@@ -54,13 +56,14 @@ func LeavePeerGroups(mounts []*mountinfo.Info) error {
 	return nil
 }
 
-// succeededOrGone reports whether err is nil or means that the mount is hidden or was already unmounted
-// with its parent or peer.
+// succeededOrGone reports whether a mount or unmount call succeeded, or failed only because the mount is no longer
+// there. A mount can be covered by another mount, or be unmounted along with its parent or by propagation.
 func succeededOrGone(err error) bool {
 	return err == nil || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT)
 }
 
-// mountsInPod returns the mounts at or below path in a pod's directory, including those under bind mounts of that directory.
+// mountsInPod returns the mounts at or below podDir/path. If podDir is also visible through a bind mount, such as in
+// /var/lib/kubelet, the mounts at that location are included.
 func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 	own, err := os.Stat(podDir)
 	if err != nil {
@@ -72,7 +75,8 @@ func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 		if !found {
 			return true, false
 		}
-		// Static pods of two clusters can have the same UID, so check that the mount is in this pod's directory.
+		// Compare the directories themselves. A matching UID in the path is not enough, because static pods of two
+		// clusters on this host can have the same UID.
 		other, err := os.Stat(filepath.Join("/", pods, uid))
 		return err != nil || !os.SameFile(own, other), false
 	})

@@ -30,7 +30,8 @@ type Dirs struct {
 	Lock string // directory to lock during changes, shared by all clusters on the host
 }
 
-// ErrTaken means that another process uses one of the paths.
+// ErrTaken is returned if a kubelet or another cluster already uses one of the standard host paths, such as
+// /var/lib/kubelet/pods.
 var ErrTaken = errors.New("belongs to another cluster or to a kubelet")
 
 // bindMount describes a bind mount of the source directory at target.
@@ -50,8 +51,8 @@ func (d Dirs) mounts() []bindMount {
 	}
 }
 
-// Share enables mount propagation from CSI driver containers to the node for the pod and plugin directories, until
-// Remove or a reboot. It is idempotent.
+// Share makes the pods and plugins directories shared mounts, so that volumes mounted by a containerized CSI driver are
+// visible on the node. The effect lasts until Remove is called or the host reboots. Share is idempotent.
 func (d Dirs) Share() error {
 	return errors.Join(makeShared(d.Pods, 0o700), makeShared(d.Plugins, 0o755))
 }
@@ -90,8 +91,8 @@ func (d Dirs) Provided() bool {
 	return true
 }
 
-// Remove unmounts the pods' subPaths and volumes and the staged volumes, and undoes Share and Provide. It does not
-// touch mounts created by other software.
+// Remove unmounts all pod volumes, subPaths and staged CSI volumes, and then the mounts that Dirs.Share and
+// Dirs.Provide created. It does not touch mounts created by other software.
 func (d Dirs) Remove() error {
 	if err := errors.Join(unmountInSubdirs(d.Pods), unmountInSubdirs(d.Plugins)); err != nil {
 		return err

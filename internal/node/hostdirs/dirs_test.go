@@ -132,9 +132,8 @@ func TestDriversOfASecondClusterMount(t *testing.T) {
 	}
 }
 
-// TestVolumesMountedBefore checks that a volume that was mounted before the directories were provided can be removed
-// afterwards, also where mounts are not shared.
-func TestVolumesMountedBefore(t *testing.T) {
+// TestVolumeMountedBeforeProvideCanBeRemoved covers a data directory on a private mount, where unmounts do not propagate.
+func TestVolumeMountedBeforeProvideCanBeRemoved(t *testing.T) {
 	d := cluster(t, t.TempDir())
 	data := filepath.Dir(d.Pods)
 	if err := unix.Mount("tmpfs", data, "tmpfs", 0, ""); err != nil {

@@ -51,9 +51,11 @@ func (m bindMount) taken() (bool, error) {
 	return len(entries) > 0, err
 }
 
-// mount bind-mounts the source at the target. The mount is shared, so that mounts made in a CSI driver's container
-// propagate to the host and to other containers. The bind is recursive only if the source propagates unmounts. Otherwise
-// the target's copy of a submount would outlive the original and block the removal of its directory.
+// mount bind-mounts the source at the target with shared propagation, so that mounts made in a CSI driver's container
+// reach the host and other containers.
+//
+// Existing submounts are included (MS_REC) only if unmounts propagate from the source. Without propagation, a volume
+// unmounted at the source would stay mounted at the target, and its directory could not be removed.
 func (m bindMount) mount() error {
 	if m.mounted() {
 		return nil
@@ -85,8 +87,8 @@ func setShared(dir string) error {
 }
 
 // makeShared ensures that dir is on a shared mount, so that mounts propagate between dir and its bind mount in
-// /var/lib/kubelet. If the containing mount is not shared, dir is bind-mounted onto itself. That step is impossible
-// while volumes are mounted below dir, and is then deferred until after the next reboot.
+// /var/lib/kubelet. If necessary, it bind-mounts dir onto itself. It does nothing while volumes are mounted below dir,
+// because the bind mount would hide them; the call after the next reboot then does the work.
 func makeShared(dir string, mode fs.FileMode) error {
 	if err := os.MkdirAll(dir, mode); err != nil {
 		return err

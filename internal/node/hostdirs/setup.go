@@ -8,13 +8,14 @@ import (
 
 // Paths holds the paths at which other software sees a node's directories.
 type Paths struct {
-	Kubelet string // /var/lib/kubelet if it belongs to this cluster, else ""
+	Kubelet string // "/var/lib/kubelet" if this cluster's directories are mounted there, otherwise ""
 	// Socket directories. They are below /var/lib/kubelet if possible, because Unix socket paths have a short length limit.
 	DevicePlugins, PodResources, PodsAPI string
 }
 
-// SetUp enables mount propagation for the directories. For the host's primary cluster, it also mounts them below
-// /var/lib/kubelet and /var/log. Errors are only logged, since most pods work without the directories.
+// SetUp enables mount propagation for the directories. If primary is true, it also mounts them below /var/lib/kubelet
+// and /var/log, which only one cluster per host can do. Errors are only logged, since most pods work without these
+// mounts.
 func (d Dirs) SetUp(primary bool, log *slog.Logger) Paths {
 	provide := d.Share
 	if primary {

@@ -111,7 +111,7 @@ const (
 	maxReviews       = 1000
 )
 
-// TokenReviews returns an Authenticate that validates bearer tokens with TokenReviews.
+// TokenReviews returns an authenticator that validates bearer tokens with the TokenReview API.
 func TokenReviews(client kubernetes.Interface) Authenticate {
 	known := newReviewCache[*User]()
 	return func(r *http.Request) (*User, error) {
@@ -140,7 +140,7 @@ func TokenReviews(client kubernetes.Interface) Authenticate {
 	}
 }
 
-// SubjectAccessReviews returns an Authorize that delegates to the API server with SubjectAccessReviews.
+// SubjectAccessReviews returns an authorizer that uses the SubjectAccessReview API.
 func SubjectAccessReviews(client kubernetes.Interface) Authorize {
 	type resp struct {
 		allowed bool

@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/node/container"
 )
 
-// logFile returns the path of a container's log. The runtime reports the path, unless it has lost the container after a
-// reboot or `proa down`. The container is then known only from the pod's status, but its log files still exist.
+// logFile returns the path of a container's log, as reported by the runtime. After a reboot or `proa down`, the runtime
+// may no longer know the container, so logFile falls back to searching the pod's log directory.
 func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, previous bool) (string, error) {
 	resp, err := s.cfg.Runtime.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	if err == nil {
@@ -31,8 +31,9 @@ func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, prev
 	return "", fmt.Errorf("failed to get container status %q: %w", id, err)
 }
 
-// lostLogFile finds the log of an exited container in its log directory, where files are named by restart count. It
-// returns the newest file. If previous is set, it skips the file of the current (running or terminated) instance.
+// lostLogFile returns the newest log file in dir, for a container that the runtime no longer knows. The files are named
+// <restart count>.log. For `kubectl logs --previous`, it skips the file of the current (running or terminated)
+// instance.
 func lostLogFile(dir string, c *v1.ContainerStatus, previous bool) string {
 	newest := int(c.RestartCount)
 	if previous && (c.State.Running != nil || c.State.Terminated != nil) {

@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// kubectl 1.37 prints the output of `kubectl run --attach` in up to three steps: it reads the log, attaches, and if the
-// container has exited by then, reads the log again from the time of the first read. It truncates that time to whole seconds,
-// which would print a short command's output twice. To avoid this, logReads records the exact time of the first read.
+// This file works around duplicate output from `kubectl run --attach`. kubectl 1.37 reads the container's log and then
+// attaches. If the container has already exited, kubectl reads the log again, with sinceTime set to the time of the
+// first read. Because sinceTime is truncated to seconds, a short command's output would be printed twice. The server
+// therefore remembers the exact time of the first read and resumes from there.
 
 const (
 	// resumeWindow is how long after a log read a second read can count as its continuation.
 	resumeWindow = 10 * time.Second
-	// writeDelay is the maximum delay between a log entry's timestamp and its write. Entries this close to the first read
-	// are sent again, because that read may have missed them.
+	// writeDelay is the longest expected time between timestamping a log entry and writing it to the file. A resumed
+	// log read starts this much earlier, to include entries that were not yet written during the previous read.
 	writeDelay = 2 * time.Millisecond
 )
 
@@ -56,8 +57,9 @@ func (l *logReads) attachRejected(key containerKey) {
 	}
 }
 
-// resume returns the time from which to read the log, normally the requested time. If the request is kubectl's second read
-// after a failed attach, resume returns the exact time of the first read minus writeDelay, to avoid repeating output.
+// resume returns the time from which to read the log. This is normally the requested sinceTime. When kubectl rereads
+// the log after a failed attach, its sinceTime is truncated to seconds and would repeat output. In that case, resume
+// returns the exact time of kubectl's first read, minus writeDelay.
 func (l *logReads) resume(key containerKey, since, now time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

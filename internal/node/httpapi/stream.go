@@ -213,7 +213,7 @@ func (s *Server) streamURL(w http.ResponseWriter, location string, err error) (*
 	return target, true
 }
 
-// passTo returns a handler that hands the connection to the runtime.
+// passTo returns a handler that forwards a streaming request, such as exec, to the runtime's streaming URL.
 func (s *Server) passTo(target *url.URL) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.cfg.Streams == nil {

@@ -40,7 +40,7 @@ func Request(ctx context.Context, get *v1.HTTPGetAction, c *v1.Container, podIP,
 
 func target(get *v1.HTTPGetAction, host string, port int) string {
 	u, err := url.Parse(get.Path)
-	if err != nil { // the API accepts any path, so it is sent unchanged
+	if err != nil { // the API does not validate httpGet.path, so treat an unparsable value as a literal path
 		u = &url.URL{Path: get.Path}
 	}
 	u.Scheme = "http"

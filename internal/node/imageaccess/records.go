@@ -25,7 +25,7 @@ const maxKeys = 200
 // Records keeps a file for each image that pods have pulled, and one for each pull in progress. It is safe for
 // concurrent use.
 type Records struct {
-	Policy // must be set before the first use
+	Policy // must be set before any method of Records is called
 
 	pulled, pulling string // directories for completed and in-progress pulls
 
@@ -41,9 +41,9 @@ type users struct {
 	Keys []string `json:"keys,omitempty"` // keys of the credentials that the registry has accepted
 }
 
-// Open reads the pull records in dir, creating the directory if needed. It removes the records of images that the
-// callback does not list. If the agent exited during a pull, the pull's credentials are unknown, so pods must pull that
-// image again before using it.
+// Open loads the image pull records in dir, creating the directory if needed. It calls images to list the node's
+// images, and deletes the records of images that no longer exist. If an agent exit interrupted a pull, its credentials
+// were never recorded, so pods must pull that image again before using it.
 func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, error) {
 	r := &Records{pulled: filepath.Join(dir, "pulled"), pulling: filepath.Join(dir, "pulling"), pulls: map[string]int{}}
 	if err := errors.Join(os.MkdirAll(r.pulled, 0o700), os.MkdirAll(r.pulling, 0o700)); err != nil {
@@ -72,7 +72,7 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return r, err // keep the markers of interrupted pulls for the next start
+		return r, err // leave the pull-in-progress files on disk, so that the next Open retries
 	}
 	for _, f := range pulling {
 		errs = append(errs, os.Remove(filepath.Join(r.pulling, f.Name())))
@@ -85,9 +85,9 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 	return r, errors.Join(errs...)
 }
 
-// Begin records on disk that a pull is in progress. Otherwise, until Allow is called, the image would look preloaded and
-// could be used without credentials, even after a crash. The caller must call the returned function after the pull and
-// Allow have finished.
+// Begin records on disk that a pull is in progress. An image without any record counts as preloaded and may be usable
+// without credentials, so this marker protects the image until Allow records the pull, even across a crash. Call the
+// returned function after both the pull and Allow have finished.
 func (r *Records) Begin(image string) (end func(), err error) {
 	name, _, err := parse(image)
 	if err != nil {
@@ -120,8 +120,8 @@ func (r *Records) Allow(image, id string, keys []string) error {
 	if err = r.add(id, repository, keys); err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		// Like the kubelet, leave the pull marked as in progress. Otherwise the unrecorded image would look preloaded and
-		// could be used without credentials.
+		// The pull could not be recorded, so keep it marked as in progress, as the kubelet does. An image without any
+		// record counts as preloaded, and pods could use it without credentials.
 		r.pulls[name]++
 	}
 	return err

@@ -104,8 +104,8 @@ func (c *Collector) Run(ctx context.Context) error {
 	}
 }
 
-// Collect removes unused images according to the policy. The need parameter is a minimum number of bytes to free. Collect returns
-// the total size of the removed images.
+// Collect removes unused images according to the policy, and tries to free at least the given number of bytes. It
+// returns the total size of the removed images.
 func (c *Collector) Collect(ctx context.Context, need int64) (int64, error) {
 	freed, missing, err := c.collect(ctx, need)
 	if missing == 0 {
@@ -191,7 +191,8 @@ func (c *Collector) listImages(ctx context.Context, now time.Time) ([]Image, err
 	for _, container := range containers.GetContainers() {
 		used[container.GetImageId()], used[container.GetImageRef()], used[container.GetImage().GetImage()] = true, true, true
 	}
-	// Any of the three image references may be empty. An empty reference must not match an unnamed image.
+	// A container's image ID, ref or name may be empty. Drop the empty key, so that it does not mark unnamed images as
+	// in use.
 	delete(used, "")
 	usages := map[string]usage{}
 	var out []Image

@@ -22,8 +22,8 @@ type Image struct {
 type Policy struct {
 	// A collection starts at HighPercent disk usage and continues down to LowPercent.
 	HighPercent, LowPercent int
-	// MaxCapacity caps the capacity in the formula usage = 1 - available/capacity, so that a large disk with ample free space
-	// does not count as full. Zero means no cap.
+	// MaxCapacity keeps a large disk with ample free space from counting as full: disk usage is computed as 1 -
+	// available/min(capacity, MaxCapacity). Zero means that the real capacity is used.
 	MaxCapacity int64
 	// MinAge is the age below which an image is never removed. It protects images just pulled for a starting pod.
 	MinAge time.Duration
@@ -31,8 +31,8 @@ type Policy struct {
 	MaxAge time.Duration
 }
 
-// DefaultPolicy returns upstream's defaults. It caps the disk size as the default eviction thresholds do, so that on large
-// disks too, images are removed before pods are evicted.
+// DefaultPolicy returns the kubelet's image GC defaults, plus a MaxCapacity. Eviction uses the same cap on the disk
+// size, which ensures that image GC starts before pod eviction on disks of any size.
 func DefaultPolicy() Policy {
 	return Policy{HighPercent: 85, LowPercent: 80, MaxCapacity: evict.LargeDisk, MinAge: 2 * time.Minute}
 }

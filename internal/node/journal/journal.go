@@ -60,7 +60,7 @@ type Journal struct {
 	saved map[types.UID][]byte // content of the files, to skip writes that change nothing
 }
 
-// Open creates the directory if needed.
+// Open returns the Journal stored in dir, creating the directory if needed.
 func Open(dir string) (*Journal, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-func TestSurvives(t *testing.T) {
+func TestEntrySurvivesReopen(t *testing.T) {
 	dir := t.TempDir()
 	j := open(t, dir)
 	e := Entry{UID: "u1", Namespace: "ns", Name: "p", Memory: podlife.Memory{Admitted: true, Containers: map[string]podlife.ContainerMemory{
@@ -40,9 +40,8 @@ func TestSurvives(t *testing.T) {
 	}
 }
 
-// TestRewritten: an entry that grows and shrinks is always the last one saved, also
-// where its file was lost.
-func TestRewritten(t *testing.T) {
+// TestLoadReturnsLastSavedEntry covers an entry that grows, shrinks, and has its file deleted between saves.
+func TestLoadReturnsLastSavedEntry(t *testing.T) {
 	dir := t.TempDir()
 	j := open(t, dir)
 	for i, size := range []int{10, 100, 20, 8000, 10, 30} {

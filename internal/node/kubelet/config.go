@@ -57,8 +57,8 @@ type Config struct {
 
 	// ReadCgroup returns the resource usage of a cgroup.
 	ReadCgroup func(path string) (*runtimeapi.ContainerStats, error)
-	// GoPausable runs each function in the background. The functions are held back while the cluster's safe mode
-	// has paused the node agent.
+	// GoPausable runs each function in a goroutine. The functions do not run while the node agent is paused by safe
+	// mode (see package safemode).
 	GoPausable func(loops ...func(context.Context) error)
 }
 

@@ -82,7 +82,8 @@ func New(c Config) (*Kubelet, error) {
 // Start registers the node, serves its APIs and runs its pods, until ctx is cancelled.
 func (k *Kubelet) Start(ctx context.Context, components *errgroup.Group) {
 	components.Go(func() error { return k.API.Serve(ctx, k.cfg.Listener) })
-	// Send heartbeats even while the node agent is paused, or the node's pods would be evicted.
+	// Keep sending node heartbeats while safe mode pauses the node agent. Without them, the control plane would evict
+	// the node's pods.
 	components.Go(func() error { return k.Registrar.Run(ctx) })
 	k.cfg.GoPausable(k.Agent.Run, k.storage.Run, k.registerPlugins, k.claims.Run, k.devices.Run, k.resources.Run, k.podsAPI.Run)
 }
@@ -100,7 +101,7 @@ func (k *Kubelet) StartMaintenance(ctx context.Context, components *errgroup.Gro
 		return err
 	}
 	k.Eviction = loops.Eviction
-	// Rotate logs even while the node agent is paused, because running pods keep logging.
+	// Keep rotating logs while safe mode pauses the node agent, because the containers still run and write logs.
 	components.Go(func() error { return loops.Logs.Run(ctx) })
 	k.cfg.GoPausable(loops.Images.Run, loops.Eviction.Run)
 	return nil

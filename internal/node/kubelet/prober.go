@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/node/probe"
 )
 
-// prober adapts the probe runner to the interface of the node agent.
+// prober adapts a probe.Runner to the node.Probes interface.
 type prober struct {
 	*probe.Runner
 	Metrics *metrics.Metrics

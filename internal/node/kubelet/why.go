@@ -19,8 +19,8 @@ func (k *Kubelet) Why(namespace, name string) []node.Explanation {
 	return found
 }
 
-// addPullProgress adds the progress of a pod's running pulls to its explanation. The CRI does not report progress, so the
-// node agent does not know it.
+// addPullProgress adds the progress of ongoing image pulls to a pod's `proa why` output. The CRI has no API for pull
+// progress, so progressOf queries the built-in runtime directly.
 func addPullProgress(e *node.Explanation, progressOf func(image string) (string, bool)) {
 	e.InFlight, e.Spans = slices.Clone(e.InFlight), slices.Clone(e.Spans)
 	for i := range e.Spans {

@@ -8,5 +8,6 @@
 //	volume Released, policy Delete, no pod here uses it ─▶ directory removed ─▶ finalizer and volume removed
 //	claim asks for more ─▶ the volume's capacity, then the claim's
 //
-// The capacity is not a limit: a directory can use the whole disk. The functions in plan.go are pure.
+// A volume's capacity is not enforced: its directory can fill the whole disk. The decision logic is in plan.go and
+// performs no I/O.
 package localpath

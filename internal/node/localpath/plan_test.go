@@ -8,9 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestFolderOf checks that a node leaves the volumes of another one alone, whose folders have the
-// same path: it would delete the object and leave the data behind.
-func TestFolderOf(t *testing.T) {
+// TestDirOf checks that a node ignores another node's volume with the same directory path. Otherwise it would
+// delete the object and leave the data behind.
+func TestDirOf(t *testing.T) {
 	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data", UID: "1"}}
 	first := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "first", Labels: map[string]string{v1.LabelHostname: "a"}}}
 	second := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "second"}}

@@ -167,7 +167,8 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 		return p.reportFailure(ctx, claim, err)
 	}
 	if class.Provisioner != localpath.Provisioner {
-		// The claim's annotation names this provisioner, but users can set it. Trust the StorageClass instead.
+		// Ignore the claim: its StorageClass belongs to another provisioner. The claim's provisioner annotation is not
+		// trusted, because users can set it.
 		return nil
 	}
 	if err := unsupported(claim, class); err != nil {

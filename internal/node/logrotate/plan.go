@@ -26,7 +26,7 @@ func planFor(log string, names []string, keep int) plan {
 		case strings.HasSuffix(stamp, ".tmp"):
 			p.remove = append(p.remove, name)
 		case strings.Trim(strings.TrimSuffix(stamp, ".gz"), "0123456789-.") != "":
-			// Not a rotated log.
+			// The suffix is not a timestamp, so this is not a rotated log. Ignore the file.
 		case strings.HasSuffix(stamp, ".gz") && slices.Contains(names, strings.TrimSuffix(name, ".gz")):
 			// The compressed file is complete, but a crash occurred before the original was removed.
 			p.remove = append(p.remove, strings.TrimSuffix(name, ".gz"))

@@ -56,7 +56,7 @@ func New(cfg Config) (*Rotator, error) {
 		cfg.MaxFiles = 5
 	}
 	if cfg.MaxFiles < 2 {
-		return nil, fmt.Errorf("log rotation: %d files are too few: the current log and a rotated one are needed", cfg.MaxFiles)
+		return nil, fmt.Errorf("log rotation: the maximum file count is %d, but must be at least 2 (the current log and one rotated log)", cfg.MaxFiles)
 	}
 	if cfg.Interval == 0 {
 		cfg.Interval = 10 * time.Second

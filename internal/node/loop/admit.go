@@ -29,9 +29,9 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 		}
 	}
 	defer l.notifyAdmitted()
-	// The cached Node may be seconds old. It is good enough to admit a pod that the scheduler has checked, or a
-	// static pod, which must start without an API server. For other pods, and before any rejection, fetch the latest
-	// Node, because the decision is final.
+	// Try the cached Node first for pods that the scheduler has already checked, and for static pods, which must start
+	// without an API server. For other pods, or if the pod does not fit, fetch the latest Node: the cache may be
+	// seconds old, and an admission decision is final.
 	if isScheduled(pod) || podlife.IsStatic(pod) {
 		if a := l.reserveResources(node, pod); a.Admitted {
 			return &a
@@ -49,9 +49,9 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 	return &a
 }
 
-// readmit rechecks the devices of a pod that lost its sandbox while the agent was down, as in a reboot. It returns
-// nil if the pod may keep running, or a rejection if the device plugins have not reported the pod's devices as
-// healthy since the agent started.
+// readmit rechecks the devices of a pod whose sandbox disappeared while the agent was down, for example in a reboot. It
+// returns nil if the pod may run again. It returns a rejection unless the device plugins have reported the pod's
+// devices as healthy since the agent started.
 func (l *Loop) readmit(w *worker) *podlife.Desired {
 	ready := slices.ContainsFunc(w.observed.Sandboxes, func(s podlife.Sandbox) bool { return s.Ready })
 	if l.cfg.DevicePlugins == nil || ready || w.memory.Stop != nil {
@@ -77,8 +77,9 @@ func (l *Loop) preempt(node *v1.Node, pod *v1.Pod) (victims []*v1.Pod) {
 	return victims
 }
 
-// resumedPodsReserved reports whether the pods from before the agent's restart have reserved their resources and host
-// ports again. Until then, a static pod that was rejected because of them would seem to fit.
+// resumedPodsReserved reports whether, after an agent restart, the existing pods have reserved their resources and host
+// ports again. A previously rejected static pod must wait for this, or it could be admitted with resources that are
+// already in use.
 func (l *Loop) resumedPodsReserved() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -152,7 +152,7 @@ func (r *explanations) append(rec *podRecord, entries []podlife.LogEntry, spans 
 	return r.files.Append(rec.UID, rec.Namespace, rec.Name, entries, spans, &rec.history)
 }
 
-// waitingSince returns when the pod began to wait for w.
+// waitingSince returns the start time of the earlier Wait that matches w. If w is new, it returns the current time.
 func waitingSince(before []Wait, w Wait, now time.Time) time.Time {
 	for _, b := range before {
 		if b.Subject == w.Subject && b.For == w.For {
@@ -184,8 +184,8 @@ func (r *explanations) podDeleted(uid types.UID) error {
 	return err
 }
 
-// closeUnknown records a deletion in the history of each pod for which the callback returns false. Such pods
-// were removed while the agent was down.
+// closeUnknown marks a pod's history as deleted if known(uid) is false. This covers pods that were removed while the
+// agent was down.
 func (r *explanations) closeUnknown(known func(types.UID) bool) error {
 	r.mu.Lock()
 	var left []types.UID

@@ -21,7 +21,7 @@ func explanationsOnDisk(t *testing.T) *explanations {
 	return newExplanations(clocktesting.NewFakePassiveClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)), files, nil)
 }
 
-func TestHistoryOfADeletedPodIsOnDiskAlone(t *testing.T) {
+func TestDeletedPodHistoryIsKeptOnlyOnDisk(t *testing.T) {
 	r := explanationsOnDisk(t)
 	now := r.clock.Now()
 	pod := Explanation{UID: "u", Namespace: "default", Name: "web"}

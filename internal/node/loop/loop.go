@@ -49,8 +49,8 @@ type Events interface {
 // StatusReporter sends pod statuses to the API server in the background; *StatusManager implements
 // it.
 type StatusReporter interface {
-	// Set queues the newest status of the given Pod object. The last argument marks the status as transient: another
-	// status is expected within milliseconds.
+	// Set queues the newest status of the given Pod object. The boolean is true for a transient status, which is
+	// expected to be superseded within milliseconds.
 	Set(object *v1.Pod, status v1.PodStatus, passes bool)
 	Forget(uid types.UID)
 }
@@ -92,7 +92,7 @@ type Config struct {
 	// Terminated is called when a container has exited, with the container type used in kubelet metrics; may be nil.
 	Terminated        func(kind string, exitCode int32, reason string)
 	RuntimeName       string
-	RecursiveReadOnly map[string]bool // by runtime handler
+	RecursiveReadOnly map[string]bool // whether each runtime handler supports recursive read-only mounts
 	Policy            podlife.Policy
 	Clock             clock.Clock
 	Log               *slog.Logger
@@ -176,8 +176,9 @@ func (l *Loop) PodDeleted(last *v1.Pod) {
 	}
 }
 
-// TerminateOrphan stops a pod that exists in the runtime or on disk but not in any pod source. The skeleton is a
-// partial Pod rebuilt from local state, and must not carry annotations from the API.
+// TerminateOrphan stops a pod that exists in the runtime or on disk, but is neither in the API nor a current static
+// pod. The argument is a partial Pod rebuilt from local state. Its annotations are trusted, so they must not be copied
+// from an API object.
 func (l *Loop) TerminateOrphan(skeleton *v1.Pod) {
 	l.locked(func() {
 		if w := l.ensureWorker(skeleton, podlife.IsStatic(skeleton)); w != nil {
@@ -340,8 +341,8 @@ func (l *Loop) Pod(namespace, name string) *v1.Pod {
 	return found
 }
 
-// CloseHistories marks pods that terminated while the agent was down as deleted. It must only be called after all pod
-// sources have synced.
+// CloseHistories records a deletion in the history of each pod that disappeared while the agent was down. It must only
+// be called after all pod sources have synced.
 func (l *Loop) CloseHistories() {
 	if err := l.explanations.closeUnknown(l.Known); err != nil {
 		l.cfg.Log.Warn("Failed to save pod history", "err", err)

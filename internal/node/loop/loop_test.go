@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// TestPodOfAName checks that logs and exec reach the new pod while the one that it replaces is still ending.
-func TestPodOfAName(t *testing.T) {
+// TestPodReturnsNewestWithName checks that logs and exec reach the new pod while its predecessor is still terminating.
+func TestPodReturnsNewestWithName(t *testing.T) {
 	l := &Loop{workers: map[types.UID]*worker{}}
 	for i, uid := range []types.UID{"first", "second", "third"} {
 		w := &worker{uid: uid, number: i + 1}

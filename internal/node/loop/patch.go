@@ -44,7 +44,7 @@ type statusField struct {
 	name     string
 	key      int      // index of the merge key field in a list element; -1 if there is no merge key
 	json     string   // JSON name of the merge key
-	elements []string // for lists merged by key: JSON names of the elements' fields
+	elements []string // JSON field names of the element type, if this is a list with a merge key
 }
 
 var statusFields = fieldsOf(reflect.TypeFor[v1.PodStatus]())
@@ -135,8 +135,8 @@ func (f statusField) diffList(changes map[string]any, was, now reflect.Value) {
 	if len(elements) > 0 {
 		changes[f.name] = elements
 	} else if f.name == "conditions" {
-		// Only the order changed. That is irrelevant for conditions, unlike IP lists, whose first
-		// entry is the primary.
+		// The conditions were only reordered, which needs no patch. Order does matter for other lists, such as podIPs,
+		// where the first entry is the primary IP.
 		return
 	}
 	changes["$setElementOrder/"+f.name] = order

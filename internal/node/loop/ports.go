@@ -43,8 +43,8 @@ type StaticPodSource interface {
 
 // MirrorPods manages the mirror pods of static pods in the API server.
 type MirrorPods interface {
-	// Ensure ensures that a mirror pod satisfying podlife.Mirrors exists, and returns it. It returns nil without an
-	// error if the call must be retried later, such as while there is no API server.
+	// Ensure returns an up-to-date mirror pod for the static pod (see podlife.Mirrors), creating it if needed. It
+	// returns nil, nil if the caller must retry later, for example while the API server is unavailable.
 	Ensure(ctx context.Context, static *v1.Pod, terminal bool) (*v1.Pod, error)
 	// Remove deletes this node's mirror pod with the given name, if there is one.
 	Remove(ctx context.Context, namespace, name string) error

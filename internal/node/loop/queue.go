@@ -15,7 +15,7 @@ type updates struct {
 	orphaned      bool    // the object no longer exists
 	mirror        *v1.Pod // newest version of a static pod's mirror pod
 	mirrorDeleted bool
-	observe       bool // something changed in the runtime
+	observe       bool // the pod changed in the container runtime and must be queried again
 	retryNow      bool // retry failed actions without waiting for their backoff
 	addedImages   []string
 	devices       bool // the health of the pod's devices may have changed
@@ -34,7 +34,7 @@ type finishedAction struct {
 
 // updateQueue coalesces a pod's updates until its worker reads them.
 type updateQueue struct {
-	ready chan struct{} // holds a token while there are updates
+	ready chan struct{} // signaled when updates are pending
 
 	mu      sync.Mutex
 	pending updates

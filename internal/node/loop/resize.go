@@ -98,8 +98,9 @@ func grows(from, to *v1.Pod) bool {
 	return b.Cpu().Cmp(*a.Cpu()) > 0 || b.Memory().Cmp(*a.Memory()) > 0
 }
 
-// reservedPod returns the pod with its reserved resources, including a granted resize that the worker has not applied
-// yet. It also removes a completed resize request. The caller holds l.mu.
+// reservedPod returns the pod with the resources that the node must reserve for it. If a resize was granted but not yet
+// applied, these are the new resources. As a side effect, it deletes the pod's resize request once that is obsolete.
+// The caller holds l.mu.
 func (l *Loop) reservedPod(pod *v1.Pod, m podlife.Memory) *v1.Pod {
 	r := l.resizes[pod.UID]
 	switch {

@@ -16,7 +16,7 @@ import (
 var spanKinds = map[podlife.Kind]history.Kind{
 	podlife.EnsureCgroup: history.Cgroup, podlife.MountVolumes: history.Volumes, podlife.PrepareClaims: history.Devices, podlife.CreateSandbox: history.Sandbox,
 	podlife.PullImage: history.Pull, podlife.StartContainer: history.Start, podlife.StopContainer: history.Stop,
-	podlife.ResizePod: history.Resize, podlife.RemoveContainer: "", // omitted from the timeline
+	podlife.ResizePod: history.Resize, podlife.RemoveContainer: "", // "" omits the action from the timeline
 	podlife.StopSandbox: history.Release, podlife.RemoveSandbox: history.Release, podlife.UnmountVolumes: history.Release, podlife.UnprepareClaims: history.Release,
 	podlife.RemoveCgroup: history.Release, podlife.RemoveData: history.Release, podlife.DeleteAPIObject: history.Release,
 }

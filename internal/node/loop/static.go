@@ -31,7 +31,9 @@ func (l *Loop) SetStatic(pods []*v1.Pod) {
 			}
 		}
 	})
-	for _, pod := range removed { // release first, so that a renamed pod can reuse its host ports
+	// Release the removed pods' resources before starting new pods, so that a renamed static pod can reuse its host
+	// ports.
+	for _, pod := range removed {
 		l.updateReservation(pod, podlife.Memory{})
 	}
 	l.locked(l.startStaticPods)

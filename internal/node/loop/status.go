@@ -26,9 +26,9 @@ const (
 	retryMax     = 10 * time.Second
 )
 
-// A non-urgent status update is delayed by mergeWindow, which is long enough for most pods to start, so that one
-// patch covers several changes. Pods start more slowly in bulk, so the delay grows by windowPerPod for each other pod
-// with a pending update. Non-urgent patches for one pod are at least minInterval apart.
+// Non-urgent status updates are delayed, so that one patch covers several changes. The base delay, mergeWindow, is long
+// enough for most pods to start. Pods take longer when many start together, so each other pod with a pending update
+// adds windowPerPod, up to maxWindow. Non-urgent patches for one pod are at least minInterval apart.
 const (
 	mergeWindow  = 250 * time.Millisecond
 	windowPerPod = 50 * time.Millisecond
@@ -55,16 +55,18 @@ type StatusManager struct {
 type pendingStatus struct {
 	object      *v1.Pod // newest known version, from the informer or the response to a patch
 	status      v1.PodStatus
-	transient   bool          // another status will follow within milliseconds
-	unsent      bool          // status is newer than what was sent
-	unsentSince time.Time     // when unsent became true
-	lastSent    time.Time     // time of the last successful patch
-	sent        v1.PodStatus  // the last status that was sent
-	sentVersion string        // resource version returned by the last patch
-	final       bool          // the object is about to be deleted: send urgent changes immediately and drop the others
-	sending     bool          // a goroutine is sending
-	changed     chan struct{} // signaled when the status is replaced or dropped
-	idle        chan struct{} // closed when sending ends
+	transient   bool         // another status will follow within milliseconds
+	unsent      bool         // status is newer than what was sent
+	unsentSince time.Time    // when unsent became true
+	lastSent    time.Time    // time of the last successful patch
+	sent        v1.PodStatus // the last status that was sent
+	sentVersion string       // resource version returned by the last patch
+	// final is true if the Pod is about to be deleted. Urgent status changes (see isUrgent) are then sent immediately,
+	// and other changes are dropped.
+	final   bool
+	sending bool          // a goroutine is sending
+	changed chan struct{} // signaled when the status is replaced or dropped
+	idle    chan struct{} // closed when sending ends
 }
 
 // NewStatusManager returns a manager that sends until ctx is canceled.

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// watchQueue is how many events a watcher may lag behind. A slower watcher is dropped.
+// watchQueue is the size of each watcher's event buffer. If the buffer overflows, the watch is closed.
 const watchQueue = 100
 
 // watchers holds the pod watchers. Its lock keeps events in the same order as pod updates, and must be acquired before Loop.mu.
@@ -45,8 +45,8 @@ func (ws *watchers) drop(w *watcher) {
 	}
 }
 
-// send delivers e to the watchers, skipping those with a registration number up to the given one. A watcher whose
-// queue is full is dropped.
+// send delivers e to each watcher w with w.number > after. Watchers are numbered in registration order. A watcher whose
+// buffer is full is closed.
 func (ws *watchers) send(after int, e watch.Event) {
 	for w := range ws.current {
 		if w.number <= after {

@@ -21,7 +21,7 @@ import (
 // worker holds the state of one pod's goroutine. Other goroutines may access only w.queue, the atomic fields, and
 // fields with a documented lock.
 type worker struct {
-	wasRejected bool // before the agent restarted
+	wasRejected bool // the pod was rejected at admission before the agent restarted
 
 	loop   *Loop
 	uid    types.UID
@@ -33,35 +33,41 @@ type worker struct {
 	// terminal is set before the pod is reported as Succeeded or Failed. It is safe for concurrent use.
 	terminal atomic.Bool
 
-	object    *v1.Pod // the unmodified pod from its source
-	pod       *v1.Pod // w.object plus the annotations that the node sets
-	seen      string  // when the agent first saw the pod, for the config.seen annotation
-	orphaned  bool
-	successor *v1.Pod // set if the deleted API object reappears; started after this worker exits
+	object   *v1.Pod // the unmodified pod from its source
+	pod      *v1.Pod // the pod with the node's kubernetes.io/config.* annotations added
+	seen     string  // when the agent first saw the pod, for the config.seen annotation
+	orphaned bool
+	// successor is set if the Pod reappears in the API after its deletion. A new worker is started for it when this
+	// worker exits.
+	successor *v1.Pod
 	// released is true once the pod reserves no resources anymore. Guarded by Loop.mu.
 	released bool
-	endedFor int // watchers up to this sequence number have received the Deleted event; guarded by watchers.mu
+	// endedFor is the sequence number of the newest watcher that was sent this pod's Deleted event. It prevents
+	// duplicate events. Guarded by watchers.mu.
+	endedFor int
 	mirror   *v1.Pod
 	eviction *podlife.Desired
 	victims  []*v1.Pod // pods preempted to make room for this pod
 	resumed  bool      // the pod was admitted before an agent restart, and its devices are not rechecked yet
 
-	memory           podlife.Memory
-	observed         podlife.Observed
-	seq              uint64 // sequence number of the last applied snapshot
-	observing        bool   // a query of the runtime is in progress
-	observeAgain     bool   // run another query when the current one finishes
-	running          map[string]*runningAction
-	outcomes         []podlife.Outcome     // action results that the next sync will process
-	probes           []podlife.ProbeResult // probe results that the next sync will process
-	firstSeen        time.Time             // for the start latency metric; zero once recorded, or if admitted before an agent restart
-	deviceReports    int                   // number of calls of Loop.DevicesChanged
+	memory       podlife.Memory
+	observed     podlife.Observed
+	seq          uint64 // sequence number of the last applied snapshot
+	observing    bool   // a query of the runtime is in progress
+	observeAgain bool   // run another query when the current one finishes
+	running      map[string]*runningAction
+	outcomes     []podlife.Outcome     // action results that the next sync will process
+	probes       []podlife.ProbeResult // probe results that the next sync will process
+	// firstSeen is the starting point of the pod start latency metric. It is zero if there is nothing to record: the
+	// metric was already recorded, or the pod was admitted before an agent restart.
+	firstSeen        time.Time
+	deviceReports    int // number of calls of Loop.DevicesChanged
 	status           v1.PodStatus
 	reported         bool
 	ended            atomic.Bool  // the pod has terminated and its node resources are released
 	reportedInputs   statusInputs // inputs of the last status computation
 	probedContainers []ProbedContainer
-	volumePod        *v1.Pod // the version that downward API volumes were written from
+	volumePod        *v1.Pod // the Pod as of the last write of its downward API volumes
 
 	timer clock.Timer
 }
@@ -105,7 +111,9 @@ func (w *worker) run(ctx context.Context) {
 			continue
 		}
 		w.setTimer(w.loop.cfg.Clock.Now().Add(backoff))
-		updated, backoff = nil, min(2*backoff, policy.RetryMax) // after a panic, leave updates queued until the backoff expires
+		// The sync panicked. Set the update channel to nil, so that new updates cannot trigger a retry before the
+		// backoff expires.
+		updated, backoff = nil, min(2*backoff, policy.RetryMax)
 	}
 }
 

@@ -82,8 +82,8 @@ func (m *Metrics) RuntimeCalled(operation string, took time.Duration, err error)
 	}
 }
 
-// PodStarted records the time from first seeing a pod until it runs. The same value is reported as the pod worker
-// duration because, unlike the kubelet, the agent has no blocking pod sync to time.
+// PodStarted records the time from first seeing a pod until it runs. It also reports this value in the pod worker
+// duration metric. The kubelet measures its blocking SyncPod call there, but this agent has no equivalent.
 func (m *Metrics) PodStarted(took time.Duration) {
 	m.podStart.WithLabelValues().Observe(took.Seconds())
 	m.podWorker.WithLabelValues("create").Observe(took.Seconds())

@@ -44,7 +44,7 @@ kubelet_pod_requests_total{server_api_version="v1alpha1",status_code="OK"} 1
 	}
 }
 
-func TestProbesEndWithTheirPod(t *testing.T) {
+func TestProbeMetricsAreDeletedWithPod(t *testing.T) {
 	m := New()
 	for _, uid := range []string{"1", "2"} {
 		m.Probed(Probe{Type: "Liveness", Container: "c", Pod: "p" + uid, Namespace: "ns", PodUID: uid}, "failed", time.Millisecond)

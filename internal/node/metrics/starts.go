@@ -10,7 +10,8 @@ import (
 type Starts struct {
 	pods, podErrors, userns, usernsErrors prometheus.Counter
 	containers, containerErrors           *prometheus.CounterVec
-	// usernsPods holds the user-namespaced pods with no start error yet, so that at most one error is counted per sandbox.
+	// usernsPods is the set of pods with a user namespace whose start has not failed so far. A pod is removed on its
+	// first error, so that the error metric counts each sandbox at most once.
 	usernsPods sync.Map
 }
 

@@ -23,9 +23,9 @@ import (
 	"github.com/proa-project/proa/internal/node/stats"
 )
 
-// CredentialProviders returns the node's own sources of registry credentials: its Docker configuration, and the
-// credential provider plugins. The plugins are configured by the file that a flag names or, without the flag, by the
-// default file in the data directory.
+// CredentialProviders returns the node-wide sources of registry credentials: the Docker config file and the credential
+// provider plugins. The plugin configuration is read from --image-credential-provider-config, which defaults to a file
+// in the data directory.
 func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (execute.CredentialProviders, error) {
 	path := cmp.Or(c.CredentialProviders, l.CredentialProviders())
 	var plugins *credentialprovider.Providers

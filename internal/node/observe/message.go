@@ -32,7 +32,7 @@ func terminationMessage(s *runtimeapi.ContainerStatus, inst podlife.Instance) st
 	if text == "" && inst.ExitCode != 0 && policy == string(v1.TerminationMessageFallbackToLogsOnError) && s.GetLogPath() != "" {
 		text = logTail(s.GetLogPath())
 	}
-	text = string([]rune(text)) // replaces each invalid byte with U+FFFD, as encoding the status would
+	text = string([]rune(text)) // replace invalid UTF-8 bytes with U+FFFD, as JSON encoding would
 	switch {
 	case text == "":
 		return inst.Message

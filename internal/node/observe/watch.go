@@ -148,8 +148,9 @@ func (o *Observer) fingerprints(ctx context.Context) (map[types.UID]uint64, erro
 	return out, nil
 }
 
-// hash hashes an ID and a state. The state goes first because FNV barely mixes the last byte. The caller sums these
-// hashes, so with the state last, changes to two containers could cancel each other out.
+// hash returns the FNV hash of a container or sandbox ID and its state. The state must be hashed first. As the last
+// byte, it would shift the hash by a predictable amount, and because the caller sums the hashes, the state changes of
+// two containers could cancel out.
 func hash(id string, state int32) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte{byte(state)})

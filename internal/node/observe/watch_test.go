@@ -7,9 +7,9 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// TestFingerprintsTellWhenAPodEndsAsAWhole checks that a sandbox that ends takes its containers along: both states change at
-// once, and the sum over both must tell.
-func TestFingerprintsTellWhenAPodEndsAsAWhole(t *testing.T) {
+// TestFingerprintChangesWhenWholePodStops checks that the summed hash changes when a sandbox and its container stop
+// at the same time.
+func TestFingerprintChangesWhenWholePodStops(t *testing.T) {
 	const (
 		ready, notReady = int32(runtimeapi.PodSandboxState_SANDBOX_READY), int32(runtimeapi.PodSandboxState_SANDBOX_NOTREADY)
 		running, exited = int32(runtimeapi.ContainerState_CONTAINER_RUNNING), int32(runtimeapi.ContainerState_CONTAINER_EXITED)

@@ -86,8 +86,8 @@ func (r *Registry) updateSockets(ctx context.Context, known map[string]*socket, 
 	}
 }
 
-// handleSocket registers the plugin behind a socket, and releases it when the socket is gone (task is canceled) or the
-// agent stops (ctx is canceled).
+// handleSocket registers the plugin that listens on a socket, and later deregisters it. It takes two contexts: the
+// first is canceled when the socket disappears or the agent stops, the second only when the agent stops.
 func (r *Registry) handleSocket(task, ctx context.Context, path string, made time.Time) {
 	for wait := firstRetry; ; wait = min(2*wait, maxRetry) {
 		release, err := r.register(task, ctx, path, made)
@@ -155,7 +155,7 @@ func (r *Registry) register(task, ctx context.Context, path string, made time.Ti
 	return release, nil
 }
 
-// Dial returns a connection to the plugin that listens on a socket. It connects on the first call.
+// Dial returns a gRPC client connection for a plugin's socket. It connects lazily, on the first RPC.
 func Dial(socket string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+socket,
 		grpc.WithAuthority("localhost"),

@@ -52,9 +52,10 @@ func (d *decision) mainHasRun() bool {
 	return false
 }
 
-// terminalStatus returns the terminal phase of a pod whose processes have all exited: Succeeded if every main container
-// exited with code 0, else Failed. A container that never ran counts as failed, so the Job controller always sees one of the
-// two phases. As in the kubelet, the same rule applies to evicted pods, except that an evicted static pod is always Failed.
+// terminalStatus returns the final phase of a pod whose processes have all exited: Succeeded if every main container
+// exited with code 0, and Failed otherwise. A container that never ran counts as failed, because the Job controller
+// needs every pod to reach a terminal phase. As in the kubelet, even an evicted pod can be Succeeded, unless it is a
+// static pod.
 func (d *decision) terminalStatus() *TerminalStatus {
 	s := d.mem.Stop
 	if at, set := d.activeDeadline(); set && !d.in.Now.Before(at) && (s.Kind == StopDeleted || s.Kind == StopCompleted) {

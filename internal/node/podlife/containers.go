@@ -71,7 +71,8 @@ func (d *decision) superviseRunning(v *containerState) {
 	case v.hookPending():
 		d.requestPostStart(v)
 	}
-	d.continueKill(v, v.role != Sidecar || d.inCurrentSandbox(v)) // killInSandbox orders the sidecars of a lost sandbox
+	// Do not send TERM here to a sidecar in an old sandbox. killInSandbox stops such sidecars in the correct order.
+	d.continueKill(v, v.role != Sidecar || d.inCurrentSandbox(v))
 }
 
 func (d *decision) requestPostStart(v *containerState) {
@@ -90,8 +91,8 @@ func containerNoun(v *containerState) string {
 	return "Container"
 }
 
-// restartSuffix returns the message suffix for a main container that will be restarted. The kubelet's messages about
-// sidecars, which are always restarted, omit it.
+// restartSuffix returns ", will be restarted" for a main container that will be restarted, and "" otherwise. As in the
+// kubelet's events, sidecars never get the suffix, although they always restart.
 func restartSuffix(v *containerState, again bool) string {
 	if again && v.role == Main {
 		return ", will be restarted"
@@ -99,8 +100,9 @@ func restartSuffix(v *containerState, again bool) string {
 	return ""
 }
 
-// killUnhealthy kills a container whose liveness or startup probe failed. Only its restart policy decides whether it is
-// restarted: restartPolicyRules match exit codes, and a killed container has no exit code of its own.
+// killUnhealthy kills a container whose liveness or startup probe failed. The restart policy alone decides whether the
+// container restarts. restartPolicyRules are ignored, because they match on the exit code, which here only reflects the
+// kill.
 func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState) {
 	grace := d.gracePeriod()
 	probe := v.spec.LivenessProbe
@@ -114,7 +116,8 @@ func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState
 	again := d.mayRestart(v)
 	message := fmt.Sprintf("%s %s failed %s probe%s", containerNoun(v), v.spec.Name, word, restartSuffix(v, again))
 	if !again && d.isLastMain(v) {
-		message = stoppingMessage(v) // use the kubelet's message, which reflects that the whole pod stops
+		// The whole pod is about to stop, so use the kubelet's generic "Stopping container" message.
+		message = stoppingMessage(v)
 	}
 	d.requestKill(v, killRequest{
 		message: message,

@@ -1,7 +1,7 @@
-// Package podlife decides what the node agent does with a pod. It is pure: Decide takes a value (the pod's spec, its
-// desired state, what was observed, the actions in flight, the persisted state called Memory, policy, time) and returns
-// a value (the new Memory, actions, events, the time of the next call, and a human-readable reason for each action). It
-// has no clock, context, goroutine, file or client.
+// Package podlife decides what the node agent does with a pod. Its entry point, Decide, is a pure function: it uses no
+// clock, context, goroutine, file or client. The input holds the pod's spec, its desired, observed and persisted state
+// (Memory), the actions in flight, the policy and the time. The output holds the new Memory, the actions to run with
+// their reasons, the events to record, and when to call Decide again.
 //
 //	           ┌───────── Desired, Observed, Outcomes, Now ──────────┐
 //	           ▼                                                     │
@@ -9,19 +9,17 @@
 //
 // Decide follows these rules:
 //
-//   - Sandboxes and containers change by observation only: the fact that an action on them has
-//     finished changes nothing here, the next observation of the runtime does. An Outcome
-//     adds what the runtime does not keep, such as why a start failed.
-//   - The runtime does not know the pod's cgroup, its volumes, the devices of its claims, its
-//     data directory, whether a sandbox's network was released and whether the API server
-//     accepted a deletion.
-//     For these the successful Outcome of the action is the observation. After a restart
-//     of the agent their state is unknown, and the action, which is idempotent, runs again.
-//   - Unknown is not absent: nothing is started before the runtime was queried once.
-//   - Package loop persists Memory' before it starts the actions. Whatever a crash
-//     interrupts is decided again: actions are idempotent and their IDs are stable.
+//   - The state of sandboxes and containers comes only from querying the runtime, never from the completion of an
+//     action. An action's result (Outcome) only adds details, such as why a start failed.
+//   - Some state is not visible in the runtime: the pod's cgroup, volumes, DRA devices and data directory, the teardown
+//     of its network, and the deletion of its API object. This state is inferred from successful actions. After an
+//     agent restart it is unknown, so those actions run again.
+//   - Nothing is started until the runtime has been queried at least once.
+//   - The caller persists the new pod state before it starts the actions. An action interrupted by a crash is requested
+//     again, which is safe because actions are idempotent and have stable IDs.
 //
-// Each file has one concern. Decide goes through them in this order: allocation, containerstate, outcomes, stoprequest,
-// admit, deadline, restartall, completion; then either prepare, claims, ephemeral, initcontainers, containers and
-// resize, or stop and release; then garbage and waiting.
+// Each step of Decide has its own file. The first steps are allocation.go, containerstate.go, outcomes.go,
+// stoprequest.go, admit.go, deadline.go, restartall.go and completion.go. A pod that should run continues with
+// prepare.go, claims.go, ephemeral.go, initcontainers.go, containers.go and resize.go; a stopping pod with stop.go and
+// release.go. The last steps are garbage.go and waiting.go.
 package podlife

@@ -7,7 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// shortRun is the run time below which a main process that exits with code 0 is assumed to have daemonized.
+// shortRun is used to detect containers that daemonize: a main process that exits with code 0 within this time probably
+// forked into the background.
 const shortRun = 10 * time.Second
 
 // signals maps exit codes (128 + signal number) to the names of the signals that commonly terminate processes.

@@ -36,8 +36,8 @@ func (r Reservation) amount(name v1.ResourceName) int64 {
 	return amount(name, r.requests[name])
 }
 
-// Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an older state of the
-// node, so the node checks again. The reservations are those of the admitted pods that have not terminated.
+// Fits decides whether a pod fits on the node, given the reservations of the other admitted, non-terminated pods. It
+// repeats the scheduler's checks, because the scheduler's view of the node may have been stale.
 func Fits(node *v1.Node, existing []Reservation, pod *v1.Pod) Admission {
 	for _, check := range []func(*v1.Node, []Reservation, *v1.Pod) *Admission{fitsOS, fitsResources, fitsAffinity, fitsPorts, fitsTaints} {
 		if rejection := check(node, existing, pod); rejection != nil {

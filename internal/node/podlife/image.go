@@ -120,8 +120,8 @@ func (d *decision) podReady(subject string) bool {
 	return false
 }
 
-// volumeRefs returns the images that were resolved for the pod's image volumes. Containers mount these and not the tags,
-// which may since have moved to an image that the pod has no access to.
+// volumeRefs returns the pulled image reference for each of the pod's image volumes. Containers mount images by
+// reference rather than by tag, because a tag could later point to an image that the pod is not authorized to use.
 func (d *decision) volumeRefs() map[string]string {
 	refs := make(map[string]string, len(d.mem.Volumes))
 	for name, m := range d.mem.Volumes {

@@ -2,8 +2,8 @@ package podlife
 
 import "time"
 
-// imageAdded ends the backoff of the containers and image volumes that wait for an image. A pull already in progress
-// may have missed the new image, so it is retried immediately if it fails.
+// imageAdded handles an image that has just appeared on the node. It clears the pull backoff of the containers and
+// image volumes that need the image. If a pull is in progress and then fails, it is retried without backoff.
 func (d *decision) imageAdded(image string) {
 	for _, v := range d.containers {
 		if v.spec.Image == image {

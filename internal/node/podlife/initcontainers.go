@@ -16,7 +16,8 @@ func (d *decision) runInitContainers() bool {
 		switch {
 		case v.role == Sidecar:
 			d.reconcileContainer(v)
-			// A sidecar that goes down after a later container was created does not hold up initialization again.
+			// Wait for the sidecar to start, unless initialization has already moved past it. A sidecar that crashes
+			// later does not block the containers after it.
 			if !done && !v.started() && !slices.ContainsFunc(all[i+1:], d.inCurrentSandbox) {
 				d.waitFor(v.spec.Name, "the sidecar to start", time.Time{})
 				return false
@@ -32,8 +33,8 @@ func (d *decision) runInitContainers() bool {
 		}
 	}
 	if sb == nil {
-		// There is no sandbox yet. If the pod has no init containers, proceed so that the main containers record
-		// why they are waiting.
+		// There is no sandbox yet, so nothing can start. Still return true for a pod without init containers, so that
+		// the caller visits the main containers and records what they are waiting for.
 		return len(all) == 0
 	}
 	if !done {

@@ -122,8 +122,8 @@ func (i Instance) Alive() bool { return i.State == InstanceRunning || i.State ==
 
 // Policy holds the node's settings for restarts, retries and grace periods.
 type Policy struct {
-	// Restart backoff: the first restart is immediate, the next waits RestartInitial, doubled with each restart up to
-	// RestartMax. It resets after an instance has run for longer than RestartReset.
+	// Container restart backoff. The first restart is immediate and the second waits RestartInitial. The delay then
+	// doubles with each restart, up to RestartMax. It resets once the container has run for longer than RestartReset.
 	RestartInitial, RestartMax, RestartReset time.Duration
 	// ImageInitial and ImageMax are the backoff bounds for image pulls.
 	ImageInitial, ImageMax time.Duration

@@ -69,8 +69,8 @@ func (d *decision) continueKill(v *containerState, mayStop bool) {
 	d.stopContainer(v, d.in.Now.Add(max(left, d.in.Policy.MinimumGrace)))
 }
 
-// forgetFinishedKills clears the kill state of exited containers and cancels their preStop hooks. Exec hooks are
-// not canceled, because they fail on their own when the container exits.
+// forgetFinishedKills cleans up after killed containers have exited: it clears their Kill records and cancels any
+// preStop hooks that still run. Exec hooks need no cancellation, because they fail when the container exits.
 func (d *decision) forgetFinishedKills() {
 	for _, v := range d.containers {
 		k := v.mem.Kill

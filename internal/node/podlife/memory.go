@@ -49,8 +49,9 @@ type ResizeCondition struct {
 	Since      time.Time `json:"since"`
 }
 
-// ResumeStatic returns the state with which a static pod resumes after a restart of the agent. A static pod that was
-// rejected, evicted or stopped by the node's shutdown is admitted again, since no controller would create a replacement.
+// ResumeStatic returns the state to use for a static pod after an agent restart. If the pod was rejected, evicted or
+// stopped by a node shutdown, its state is reset so that it goes through admission again. Static pods need this because
+// no controller replaces them.
 func (m Memory) ResumeStatic() Memory {
 	if m.Stop == nil || m.Stop.Kind != StopEvicted && m.Stop.Kind != StopRejected {
 		return m
@@ -169,9 +170,10 @@ func (b BackOff) endedAt() time.Time { return b.Due.Add(-b.Wait) }
 
 // ImageMemory is the state of the image that a container or image volume needs.
 type ImageMemory struct {
-	Ref             string    `json:"ref,omitempty"`     // set once the image is present
-	Attempt         int       `json:"attempt,omitempty"` // restart count that Ref was resolved for; a restart resolves it again
-	Image           string    `json:"image,omitempty"`   // the image's name in the spec
+	Ref string `json:"ref,omitempty"` // set once the image is present
+	// Attempt is the container restart count for which Ref is valid. The image is resolved again on each restart.
+	Attempt         int       `json:"attempt,omitempty"`
+	Image           string    `json:"image,omitempty"` // the image's name in the spec
 	Failures        int       `json:"failures,omitempty"`
 	FailedAt        time.Time `json:"failedAt,omitzero"`
 	RetryAt         time.Time `json:"retryAt,omitzero"`
@@ -187,8 +189,8 @@ type Hook struct {
 	Failed  bool `json:"failed,omitempty"`
 }
 
-// Blocks reports whether the hook is pending or has failed for the given run, which therefore does not count as started.
-// The receiver may be nil.
+// Blocks reports whether the postStart hook keeps the given container attempt from counting as started. This is the
+// case while the hook is pending, and after it has failed. The receiver may be nil.
 func (h *Hook) Blocks(attempt int) bool {
 	return h != nil && h.Attempt == attempt && (!h.Done || h.Failed)
 }

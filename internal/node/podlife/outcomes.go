@@ -121,11 +121,13 @@ func (d *decision) applyPull(o Outcome) {
 	}
 	v := d.container(o.Action.Container)
 	if v == nil || v.spec.Image != o.Action.Image {
-		return // the image in the spec has changed
+		return // ignore a stale result: the spec no longer uses the pulled image
 	}
 	d.applyImage(&v.mem.Image, o, v.spec.Name)
 	if o.Failed && !d.mayRestart(v) {
-		v.mem.Replaced = ReplacedInstance{} // as in the kubelet, restartPolicy Never allows only one attempt at a new image
+		// The pull failed and restartPolicy is Never, so cancel any pending restart for an image change. The kubelet
+		// also tries the new image only once.
+		v.mem.Replaced = ReplacedInstance{}
 	}
 }
 
@@ -222,7 +224,8 @@ func (d *decision) applyProbe(r ProbeResult) {
 	p.ID = v.inst.ID
 	state := map[ProbeKind]*ProbeState{Startup: &p.Startup, Liveness: &p.Liveness, Readiness: &p.Readiness}[r.Kind]
 	old := *state
-	// After a restart of the agent, the saved verdict holds until the new prober reaches a threshold.
+	// Keep the previous verdict if the result has none. This happens after an agent restart, until the probe reaches
+	// its successThreshold or failureThreshold again.
 	r.Verdict = cmp.Or(r.Verdict, old.Verdict)
 	*state = ProbeState{Verdict: r.Verdict, Output: r.Output, Run: r.Run, Threshold: r.Threshold, At: r.At}
 	v.mem.Probe = p

@@ -60,7 +60,7 @@ const (
 	MountVolumes    Kind = "MountVolumes"
 	PrepareClaims   Kind = "PrepareClaims"
 	CreateSandbox   Kind = "CreateSandbox"
-	PullImage       Kind = "PullImage" // ensures that the image is present, by the pull policy
+	PullImage       Kind = "PullImage" // pulls the image if imagePullPolicy requires it
 	StartContainer  Kind = "StartContainer"
 	RunHook         Kind = "RunHook"
 	ResizePod       Kind = "ResizePod"
@@ -96,12 +96,12 @@ type Action struct {
 	Image       string            // image to pull, as named in the spec
 	ImageRef    string            // image to run, as returned by the pull
 	Volume      string            // image volume that the image is pulled for
-	VolumeRefs  map[string]string // images to mount, as returned by the pulls, by volume name
+	VolumeRefs  map[string]string // pulled image reference for each image volume, by volume name
 	Hook        HookName          // lifecycle hook to run
 	Grace       time.Duration     // time until KILL, or the hook's timeout (0 means none)
 	KeepLogs    bool              // RemoveContainer: keep the log until the pod is deleted
-	// CgroupAllocation holds the resources currently applied to the pod's cgroup. An EnsureCgroup action reapplies them,
-	// or uses the spec's if CgroupAllocation is nil. Target holds the new resources for a ResizePod action.
+	// CgroupAllocation holds the resources currently applied to the pod's cgroup. EnsureCgroup reapplies them; if the
+	// field is nil, it uses the resources in the pod spec. Target holds the new resources for ResizePod.
 	CgroupAllocation, Target *Allocation
 	Resizes                  []ContainerResize // ResizePod: the containers that change
 }
@@ -115,13 +115,13 @@ type ContainerResize struct {
 // Cancelled is the Reason in the outcome of an action that was canceled.
 const Cancelled = "Cancelled"
 
-// Outcome reports how an action ended. It holds what can't be observed afterwards: errors, durations, and the success
-// of actions whose effect is not visible in the runtime (see the package comment).
+// Outcome is the result of an action. It carries information that querying the runtime cannot provide: errors,
+// durations, and whether actions outside the runtime, such as mounting volumes, succeeded.
 type Outcome struct {
 	Action Action
 	At     time.Time
-	// Reason and Message describe a failure; for containers Reason is the reason of
-	// the waiting state.
+	// Failed is true if the action failed, and Reason and Message then describe why. For a container, Reason becomes
+	// state.waiting.reason in its status.
 	Failed          bool
 	Reason, Message string
 	// Hint suggests a remedy, for `proa why`.

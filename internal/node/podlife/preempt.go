@@ -92,7 +92,8 @@ func (s shortage) choose(candidates []Reservation) (chosen []Reservation) {
 	return chosen
 }
 
-// fractionLeft measures how much of the shortage remains after preempting r, as a sum of squared fractions.
+// fractionLeft scores r as a preemption victim; lower is better. The score is the sum, over all resources, of (amount
+// still missing after preempting r / amount missing now)².
 func (s shortage) fractionLeft(r Reservation) (sum float64) {
 	rest := s.without(r)
 	for _, name := range slices.Sorted(maps.Keys(rest)) { // sorted, because floating-point sums depend on the order

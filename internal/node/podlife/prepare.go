@@ -19,7 +19,7 @@ func (d *decision) prepare() {
 	d.prepareClaims()
 	if d.inProgress(CreateSandbox, "") {
 		d.waitFor("", "the sandbox", time.Time{})
-		return // wait, or the half-created sandbox could be mistaken for a dead one
+		return // return early, so that clearOldSandboxes does not mistake the half-created sandbox for a dead one
 	}
 	if !d.clearOldSandboxes() || d.sandbox() != nil || o.Cgroup != Present || o.Volumes != Present || !d.claimsReady() {
 		return

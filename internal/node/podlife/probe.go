@@ -19,7 +19,7 @@ const (
 // Verdict is the result of a probe after its thresholds are applied.
 type Verdict string
 
-// Unknown means that the probe has neither succeeded nor failed yet.
+// Probe verdicts. Unknown means that the probe has neither succeeded nor failed yet.
 const (
 	Unknown Verdict = ""
 	Success Verdict = "Success"

@@ -24,8 +24,8 @@ func (d *decision) release() {
 	d.forget()
 }
 
-// hasUnstartedContainer reports whether a container was created but not started. Its init process
-// may still use the mounts until the sandbox is stopped.
+// hasUnstartedContainer reports whether the pod has a container that was created but not started. Such a container may
+// already have an init process, which keeps the pod's volumes in use until the sandbox is stopped.
 func (d *decision) hasUnstartedContainer() bool {
 	for _, s := range d.in.Observed.Sandboxes {
 		for _, inst := range d.in.Observed.Instances {

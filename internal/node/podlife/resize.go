@@ -97,7 +97,8 @@ func (d *decision) restartsOnResize(v *containerState) bool {
 	c, now, pod := v.spec, v.mem.Resources, d.in.Pod.Spec.Resources
 	for _, p := range c.ResizePolicy {
 		same := sameQuantity(c.Resources.Requests, now.Requests, p.ResourceName) && sameQuantity(c.Resources.Limits, now.Limits, p.ResourceName)
-		if own := c.Resources.Limits[p.ResourceName]; own.IsZero() && pod != nil && v.mem.PodResources != nil { // it inherits the pod's limit
+		// A container without its own limit inherits the pod-level limit, so compare that limit too.
+		if own := c.Resources.Limits[p.ResourceName]; own.IsZero() && pod != nil && v.mem.PodResources != nil {
 			same = same && sameQuantity(pod.Limits, v.mem.PodResources.Limits, p.ResourceName)
 		}
 		if !same && p.RestartPolicy == v1.RestartContainer {

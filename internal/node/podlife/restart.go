@@ -78,8 +78,8 @@ func (d *decision) scheduleRestart(v *containerState) BackOff {
 	return b
 }
 
-// warnAboutBackgroundProcess records an event for a container that restarts repeatedly although its process succeeds:
-// it probably daemonizes.
+// warnAboutBackgroundProcess records an event for a container that keeps restarting because it quickly exits with code
+// 0. Its process probably daemonizes instead of running in the foreground.
 func (d *decision) warnAboutBackgroundProcess(v *containerState) {
 	if v.role == Main && !v.replaced() && endedInBackground(v.inst) {
 		d.event(false, v.spec.Name, "MainProcessEnded",
@@ -93,9 +93,9 @@ func (d *decision) nextBackOff(v *containerState, end time.Time) (wait, next tim
 	byAgent := v.replaced()
 	switch {
 	case v.inst.Reason == reasonLost:
-		return 0, b.Delay // the container vanished, as in a reboot, so restart it immediately
+		return 0, b.Delay // restart immediately: the container did not crash but was lost, for example in a reboot
 	case byAgent && b.Instance == "":
-		return 0, 0 // no backoff: this is the first exit, and the agent caused it
+		return 0, 0 // no backoff: the container has never exited before, and the agent stopped it on purpose
 	case b.Delay == 0 || b.Hash != backOffHash(v.spec) || ranLongerThan(v.inst, p.RestartReset):
 		return 0, min(p.RestartInitial, p.RestartMax)
 	case byAgent && end.Sub(b.endedAt()) >= b.Delay:

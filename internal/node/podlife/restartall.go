@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// restartAll executes the rule action RestartAllContainers: it kills and removes every container, then all start again
-// in the same sandbox, init containers first.
+// restartAll implements the RestartAllContainers action of restartPolicyRules. It kills and removes the pod's
+// containers. They then start again in the same sandbox, init containers first.
 func (d *decision) restartAll() {
 	if d.mem.Stop != nil || !d.mem.Admitted {
 		return
@@ -49,8 +49,9 @@ func (d *decision) restartAll() {
 	d.log("", "All containers restart", "all were removed")
 }
 
-// restartAllPause is the minimum duration of every restart of all containers after the first. The kubelet applies no
-// backoff to such restarts, but its polling of the runtime limits their rate in the same way.
+// restartAllPause rate-limits the RestartAllContainers action: from the second time on, the containers start no sooner
+// than this long after the trigger. The kubelet has no explicit backoff here, but its polling of the runtime causes a
+// similar delay.
 const restartAllPause = 2 * time.Second
 
 // throttleRestartAll reports whether the containers must wait before they start again.
@@ -63,8 +64,8 @@ func (d *decision) throttleRestartAll() bool {
 	return true
 }
 
-// restartAllRequested reports whether an exited container matches a RestartAllContainers rule. Exits that the agent
-// caused in order to restart one container do not count. On a match, it records in the pod's state that all containers are restarting.
+// restartAllRequested reports whether an exited container matches a RestartAllContainers rule and, if so, records the
+// restart in the pod's state. It ignores containers that the agent itself killed for a restart.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
 		if !v.exited() || v.replaced() {

@@ -34,9 +34,9 @@ func IsStatic(pod *v1.Pod) bool {
 	return source != "" && source != sourceAPI
 }
 
-// Mirrors reports whether a mirror pod is valid for the static pod with the given UID and the same name. It
-// must match this version of the manifest. It may be Succeeded or Failed only if the static pod has
-// terminated too, because a pod cannot leave those phases.
+// Mirrors reports whether mirror is an up-to-date mirror pod for the static pod with the given UID. The UID identifies
+// the version of the manifest. A Succeeded or Failed mirror pod can never become Running again, so it is valid only if
+// the static pod has also terminated (terminal is true).
 func Mirrors(mirror *v1.Pod, static types.UID, terminal bool) bool {
 	phase := mirror.Status.Phase
 	return mirror.Annotations[AnnotationMirror] == string(static) && mirror.DeletionTimestamp == nil &&

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// startContainer starts the container's next instance once the volumes, the sandbox and then its image are ready. As in
-// the kubelet, nothing starts while another container of the pod is being killed.
+// startContainer starts or restarts a container. It first waits for the pod's volumes and sandbox, and then for the
+// container's image. As in the kubelet, nothing starts while another container of the pod is being killed.
 func (d *decision) startContainer(v *containerState, why string) {
 	if d.inProgress(StartContainer, v.spec.Name) || v.alive() {
 		return

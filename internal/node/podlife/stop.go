@@ -51,16 +51,16 @@ func (d *decision) killInOrder(containers []*containerState, request func(*conta
 	}
 }
 
-// killPermanently returns a request to stop a container without forcing a restart.
+// killPermanently returns a killRequest that only stops the container and does not schedule a replacement.
 func killPermanently(v *containerState, why string, deadline time.Time) killRequest {
 	return killRequest{message: stoppingMessage(v), why: why, deadline: deadline}
 }
 
 func stoppingMessage(v *containerState) string { return "Stopping container " + v.spec.Name }
 
-// awaitPostStart reports whether stopping the pod must wait for a postStart hook. As in the kubelet, the hook returns
-// before any container is stopped, and the grace period begins afterwards. Unlike the kubelet, it waits for at most one
-// grace period, and an eviction does not wait.
+// awaitPostStart reports whether pod termination must wait for a running postStart hook. As in the kubelet, no
+// container is stopped until the hook returns, and only then does the grace period begin. Unlike in the kubelet, the
+// wait is limited to one grace period, and is skipped for evictions.
 func (d *decision) awaitPostStart() bool {
 	s := d.mem.Stop
 	starting := slices.IndexFunc(d.containers, func(v *containerState) bool {

@@ -12,8 +12,8 @@ import (
 // requested grace period is 0, as in the kubelet.
 const minPodGrace = time.Second
 
-// applyStopRequest records a request to stop the pod. A stop is never revoked: later requests can only shorten the
-// deadline and add the deletion of the API object.
+// applyStopRequest records a request to stop the pod. A stop cannot be undone. A later request can only shorten the
+// deadline, or ask for the API object to be deleted as well.
 func (d *decision) applyStopRequest() {
 	w := d.in.Desired
 	if w.Stop == "" {

@@ -27,7 +27,7 @@ func (d *decision) waitingOf(v *containerState) *Waiting {
 	b := v.mem.BackOff
 	if v.exited() && b.Instance == v.inst.ID && b.Wait > 0 {
 		if v.role == Sidecar && v.inst.ExitCode == 0 {
-			return nil // the kubelet reports it as Completed, like any other init container
+			return nil // as in the kubelet, a sidecar that exited with code 0 shows Completed, not CrashLoopBackOff
 		}
 		return &Waiting{
 			Reason:  "CrashLoopBackOff",

@@ -1,8 +1,8 @@
 // Package localhost makes the ports of LoadBalancer Services reachable at 127.0.0.1 and ::1.
 //
-// It listens on them and relays to the Service's cluster IP. NAT rules would be faster, but they cannot reach ::1 or
-// leave a rootless cluster's network namespace, and they would silently take the traffic of a host process that starts
-// listening later.
+// The package listens on the loopback addresses and relays traffic to the Service's cluster IP in user space. NAT rules
+// would be faster, but they do not work for ::1 or from outside a rootless cluster's network namespace. They would also
+// silently steal traffic from a host process that later listens on the same port.
 package localhost
 
 import (
@@ -82,8 +82,9 @@ func New(socket SocketFunc) *Forwarder {
 	return &Forwarder{socket: socket, flows: flows, relays: map[Port]*portRelay{}, failed: map[string]string{}}
 }
 
-// Set replaces a Service's routes, and returns an error if any route cannot be served. It takes over ports held by
-// other Services, because the load balancer controller assigns each port to only one Service at a time.
+// Set replaces a Service's routes, and returns an error if any route cannot be served. If another Service still holds
+// one of the ports, Set takes the port over. The old route must be stale, because the load balancer controller assigns
+// a port to one Service at a time.
 func (f *Forwarder) Set(service string, routes []Route) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

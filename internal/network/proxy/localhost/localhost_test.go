@@ -86,7 +86,7 @@ func wantResponse(t *testing.T, address, name string) {
 	}
 }
 
-func TestPortIsServedInBothFamiliesUntilItsRouteIsGone(t *testing.T) {
+func TestPortIsServedDualStackUntilRouteIsRemoved(t *testing.T) {
 	respond(t, "127.0.0.2:80", "web")
 	f := forwarder(t, "default/web", route(v1.ProtocolTCP, 80, "127.0.0.2"))
 	wantResponse(t, "127.0.0.1:80", "web")

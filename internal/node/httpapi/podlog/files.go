@@ -196,8 +196,8 @@ func openFileList(path string, lastSegment int64) (fileList, error) {
 		p.rotated = p.rotated[:last]
 	}
 	if p.current != nil {
-		// If the current file was rotated after it was opened, drop it and all newer files from the rotated list. The newer files are
-		// read only in follow mode.
+		// If the log was rotated after p.current was opened, the same file also appears in p.rotated. Cut the list
+		// there, to avoid reading the file twice. Any newer files are picked up later if the client follows the log.
 		if i := slices.IndexFunc(p.rotated, p.current.hasName); i >= 0 {
 			p.rotated = p.rotated[:i]
 		}

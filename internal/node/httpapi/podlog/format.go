@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Options select a part of a log. The zero value selects all of both streams.
+// Options select a part of a log. The zero value selects the whole log, both stdout and stderr.
 type Options struct {
 	// Tail is the number of lines from the end; nil means all.
 	Tail *int64
@@ -42,8 +42,8 @@ var errLimit = errors.New("byte limit reached")
 // writers pools output buffers, so that idle log streams do not each hold one.
 var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
 
-// formatter turns entries into output. A timestamp is written only at the start of a line, not before its
-// continuations.
+// formatter writes CRI log entries as plain output. If a long line was split into several entries, only the first gets
+// a timestamp.
 type formatter struct {
 	to   io.Writer
 	out  *bufio.Writer // nil while nothing is buffered

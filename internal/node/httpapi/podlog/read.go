@@ -39,8 +39,8 @@ type reader struct {
 	current *logFile
 	// rotatedDone holds the timestamps (see stampOf) of the rotated files that were already read or skipped.
 	rotatedDone map[string]bool
-	// started is true if a file has been opened but is not yet in rotatedDone. After a rotation, that file must not be read
-	// again under its new name.
+	// started is true if the most recently opened file is not yet listed in rotatedDone. The reader uses this flag to
+	// avoid reading that file again after log rotation renames it.
 	started bool
 }
 
@@ -130,7 +130,8 @@ func (r *reader) follow(ctx context.Context, ended <-chan struct{}) error {
 	defer stop()
 	last := false
 	for {
-		// To miss no entries, read after the watch has started and once more after the container has exited.
+		// Read before waiting, to pick up entries written before the watch started. The loop also reads one last time
+		// after the container exits.
 		if err := r.catchUp(ctx); err != nil {
 			return err
 		}
@@ -189,7 +190,7 @@ func (r *reader) next() (*logFile, error) {
 	}
 	names := slices.DeleteFunc(p.rotated, func(name string) bool { return r.rotatedDone[stampOf(r.path, name)] })
 	if len(names) > 0 && r.started {
-		// The first file is the one just read, under its rotated name.
+		// Skip names[0]: it is the file that was just read, renamed by log rotation.
 		r.rotatedDone[stampOf(r.path, names[0])] = true
 		names = names[1:]
 	}

@@ -146,9 +146,9 @@ func TestFollowOverRotationToTheEnd(t *testing.T) {
 	}
 }
 
-// TestFollowOverSeveralRotationsAtOnce checks that a client that is slow sees all the same what was written while it slept
+// TestFollowCatchesUpOverSeveralRotations checks that a client that is slow sees all the same what was written while it slept
 // through several rotations, compressed ones too.
-func TestFollowOverSeveralRotationsAtOnce(t *testing.T) {
+func TestFollowCatchesUpOverSeveralRotations(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "0.log")
 	write(t, path, logOf("1 stdout F one"))
@@ -216,7 +216,7 @@ func TestFollowFromTheMiddleOfARotation(t *testing.T) {
 	}
 }
 
-func TestFollowEndsWithItsClient(t *testing.T) {
+func TestFollowStopsWhenClientDisconnects(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "0.log")
 	write(t, path, logOf("1 stdout F x"))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -226,8 +226,8 @@ func TestFollowEndsWithItsClient(t *testing.T) {
 	}
 }
 
-// TestTailIsTheEndOfAll: for any log in any pieces, the tail is what the last lines of the whole are.
-func TestTailIsTheEndOfAll(t *testing.T) {
+// TestTailMatchesEndOfFullLog checks that the tail equals the last lines of the full log, however the log is split.
+func TestTailMatchesEndOfFullLog(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		path := filepath.Join(dir, fmt.Sprintf("%d.log", time.Now().UnixNano()))

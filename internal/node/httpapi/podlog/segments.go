@@ -16,8 +16,8 @@ const defaultLastSegment = 256 << 10
 
 // segment is a byte range of a log file that starts at a line boundary.
 type segment struct {
-	file     int   // index for fileList.open
-	from, to int64 // byte offsets; a negative end means the end of the file
+	file     int   // index of the log file in the fileList
+	from, to int64 // start and end offsets in bytes; to < 0 means the end of the file
 }
 
 // segments lists the segments of all files, the oldest first. A compressed file is a single segment.
@@ -48,7 +48,7 @@ func (p *fileList) segmentStarts(i int) ([]int64, error) {
 		}
 		var err error
 		if file, err = openFile(p.rotated[i]); errors.Is(err, fs.ErrNotExist) {
-			return starts, nil // removed or compressed meanwhile
+			return starts, nil // the file was removed or compressed after it was listed
 		} else if err != nil {
 			return nil, err
 		}
@@ -98,9 +98,9 @@ func nextLine(file *os.File, after int64) (start int64, found bool, err error) {
 
 // startPoint is where reading begins.
 type startPoint struct {
-	file   int   // index for fileList.open
+	file   int   // index of the log file in the fileList
 	offset int64 // in bytes
-	skip   int64 // lines to skip after offset
+	skip   int64 // number of lines to discard after seeking to the offset
 }
 
 // streamDelay is the maximum time by which stdout and stderr entries can be out of order in a log.

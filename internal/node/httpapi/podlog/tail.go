@@ -15,9 +15,9 @@ type lineStart struct {
 	skip    int64 // number of entries in the segment before this line
 }
 
-// findTail returns the position of the last n lines of the streams selected in opts. It scans the log backward, one segment
-// (byte range) at a time. A long line can span segments, so a stream's first entry in a segment counts as a line start only
-// after the preceding segment has been scanned.
+// findTail returns the position at which the last n lines of the log begin, counting only the streams selected in opts.
+// It scans the log backward in chunks called segments. A segment may begin in the middle of a long output line, so
+// findTail may have to scan earlier segments to find where that line starts.
 func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 	segments, err := p.segments()
 	if err != nil {
@@ -45,8 +45,9 @@ func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 	return startPoint{}, nil
 }
 
-// lineStarts returns the line starts in the scanned segments; offset is the segment index of scans[0]. The second result is the
-// index from which all starts are confirmed. Earlier ones may continue a line from an unscanned segment.
+// lineStarts returns the positions at which output lines begin in the scanned log segments. scans[0] describes segment
+// number offset. Only starts[certain:] are known to begin a line; an earlier element may turn out to continue a line
+// from a segment that has not been scanned yet.
 func lineStarts(scans []segmentScan, offset int) (starts []lineStart, certain int64) {
 	partial, known := [2]bool{}, [2]bool{offset == 0, offset == 0}
 	for j := range scans {
@@ -73,10 +74,12 @@ func lineStarts(scans []segmentScan, offset int) (starts []lineStart, certain in
 	return starts, certain
 }
 
-// segmentScan is the result of scanning one segment in isolation. The arrays have one element for stdout and one for stderr.
+// segmentScan describes the lines in one segment (byte range) of a log file, without regard to earlier segments. Its
+// arrays are indexed by stream: 0 for stdout, 1 for stderr.
 type segmentScan struct {
 	entries int64 // number of entries
-	// starts holds the indexes of the entries that begin a line. Indexes too old to be in the tail may be dropped.
+	// starts holds the indexes of the log entries that begin an output line. It may be trimmed to the last few that the
+	// requested tail needs.
 	starts []int64
 	// first is the index of the first entry of a stream, or -1.
 	first [2]int64
@@ -116,8 +119,8 @@ func (s *segmentScan) add(e *Entry, n int64) {
 		s.starts = append(s.starts, s.entries)
 	}
 	s.partial[stream] = e.Partial
-	// To bound memory, keep only the last n line starts plus two spares. The spares are needed because the first entry of
-	// stdout and of stderr may turn out to continue an earlier line.
+	// To bound memory, keep only the last n+2 line starts. Up to two of them (one each for stdout and stderr) may be
+	// discarded later, if they turn out to continue a line from the previous segment.
 	if keep := n + 2; int64(len(s.starts)) > 2*keep+1024 {
 		s.starts = slices.Clone(s.starts[int64(len(s.starts))-keep:])
 	}
