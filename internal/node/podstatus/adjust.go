@@ -8,8 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// holdRestarts keeps the previous Waiting status of a restarting container until it has started or failed to start. Like
-// the kubelet, it does not raise the restart count earlier, because clients would take the restart as complete.
+// holdRestarts keeps reporting the previous Waiting status of a restarting container until the container has started or
+// failed to start. As in the kubelet, this delays the increase of restartCount, which clients interpret as a completed
+// restart.
 func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
 	for i, s := range statuses {
 		at := slices.IndexFunc(previous, func(p v1.ContainerStatus) bool { return p.Name == s.Name })

@@ -169,7 +169,9 @@ func containersReady(in Input, s *v1.PodStatus) v1.PodCondition {
 	case s.Phase == v1.PodFailed && !stoppedWhilePending(in, s):
 		c.Reason = "PodFailed"
 	case len(unready) == 0 && in.Memory.Stop != nil && in.Memory.Stop.Kind == podlife.StopDeadline:
-		c.Reason = "PodFailed" // the pod has no deletion timestamp, so only this removes it from its Services
+		// The pod exceeded activeDeadlineSeconds. Mark it not ready to remove it from Service endpoints, since it has no
+		// deletion timestamp that would do so.
+		c.Reason = "PodFailed"
 	case len(unready) > 0:
 		c.Reason, c.Message = "ContainersNotReady", joinNames("", nil, "containers with unready status", unready)
 	default:

@@ -103,8 +103,8 @@ func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, i
 		}
 		s.State = v1.ContainerState{Running: &v1.ContainerStateRunning{StartedAt: apiTime(inst.StartedAt)}}
 	case podlife.InstanceExited:
-		// If the agent is restarting a container that its restart policy would not restart, report Waiting instead of
-		// Terminated. The API server does not let such a container leave the Terminated state.
+		// The agent may replace a container even though the restart policy does not call for a restart. Report that
+		// container as Waiting: once it is reported as Terminated, the API server rejects any other state.
 		replacedAgainstPolicy := inst.ID == mem.Replaced.ID && in.Memory.Stop == nil && !pods.ShouldRestart(c, in.Pod.Spec.RestartPolicy, inst.ExitCode)
 		if mem.Waiting != nil || replacedAgainstPolicy {
 			s.LastTerminationState.Terminated = terminated(in, inst)
@@ -129,7 +129,8 @@ func instances(in Input, name string) (newest, before *podlife.Instance) {
 		}
 	}
 	if last := in.Memory.Containers[name].Last; last != nil && (newest == nil || last.Attempt > newest.Attempt) {
-		newest, before = last, newest // the runtime has removed the latest run, so use the saved copy
+		// The runtime has removed the container's latest instance, so use the copy that the agent saved.
+		newest, before = last, newest
 	}
 	if before != nil && before.State != podlife.InstanceExited {
 		before = nil
@@ -149,7 +150,8 @@ func lastTermination(s v1.ContainerStatus, mem podlife.ContainerMemory, previous
 		case p.ContainerID != s.ContainerID && p.State.Terminated != nil:
 			return v1.ContainerState{Terminated: p.State.Terminated}
 		case p.LastTerminationState.Terminated != nil && p.LastTerminationState.Terminated.ContainerID == s.ContainerID:
-			// The container was waiting for a restart that did not happen, so that exit is its current state.
+			// Skip this termination: it belongs to the current instance, which was never restarted, so it is the
+			// container's current state rather than its last state.
 		default:
 			return p.LastTerminationState
 		}
@@ -164,8 +166,8 @@ func restartedAllTermination() *v1.ContainerStateTerminated {
 	}
 }
 
-// setRestartingAll sets the status of a container that was removed by a restart of all containers
-// and has not started again.
+// setRestartingAll sets the status of a container that a RestartAllContainers rule has removed and that has not started
+// again yet.
 func setRestartingAll(mem podlife.ContainerMemory, s *v1.ContainerStatus) {
 	if mem.Reset == nil {
 		return

@@ -242,8 +242,8 @@ func state(s v1.ContainerState) string {
 	return "none"
 }
 
-// TestMessagesShareTheirRoom checks that all messages together have 12 KiB, an equal part for each container.
-func TestMessagesShareTheirRoom(t *testing.T) {
+// TestTerminationMessagesShareTheSizeLimit checks that all messages together have 12 KiB, an equal part for each container.
+func TestTerminationMessagesShareTheSizeLimit(t *testing.T) {
 	pod := &v1.Pod{Spec: v1.PodSpec{InitContainers: make([]v1.Container, 1), Containers: make([]v1.Container, 3)}}
 	if got := truncateMessage(pod, strings.Repeat("ä", 3000)); len(got) != 3072 {
 		t.Errorf("%d bytes", len(got))

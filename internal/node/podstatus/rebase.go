@@ -6,8 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Rebase returns status with the parts that controllers own taken from stored, the pod's latest status in the API. A patch
-// from stored to the result therefore reverts nothing that they have written since status was generated.
+// Rebase merges a generated pod status with the latest status stored in the API. Fields that controllers own are taken
+// from the stored status, so that patching the pod does not revert their recent writes.
 func Rebase(status v1.PodStatus, stored *v1.PodStatus) v1.PodStatus {
 	ours, theirs := indexConditions(status.Conditions), indexConditions(stored.Conditions)
 	var merged []v1.PodCondition

@@ -9,7 +9,7 @@ import (
 )
 
 // The API server would reject every later status of the pod, in which the container runs again.
-func TestReplacedContainerIsNotReportedAsTerminatedForGood(t *testing.T) {
+func TestReplacedContainerIsNotReportedAsTerminated(t *testing.T) {
 	for _, policy := range []v1.RestartPolicy{v1.RestartPolicyNever, v1.RestartPolicyOnFailure} {
 		old := exit("app", 0, 0)
 		in := Input{

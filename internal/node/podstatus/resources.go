@@ -30,8 +30,8 @@ func setResources(in Input, s *v1.PodStatus) {
 	}
 }
 
-// podRequests and podLimits clamp their sums to the int64 range. The API server would store a different value for a sum
-// beyond int64, and the status would never match the object.
+// podRequests sums the pod's resource requests. Like podLimits, it clamps each sum to the int64 range. The API server
+// would alter a larger value, so the generated status would never equal the stored status.
 func podRequests(pod *v1.Pod) v1.ResourceList {
 	return saturate.Resources(resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{}))
 }
@@ -48,9 +48,9 @@ func sizedPod(in Input) *v1.Pod {
 	return in.Memory.CgroupAllocation.ApplyTo(in.Pod)
 }
 
-// setFromCgroup sets r to the CPU request and the CPU and memory limits last applied to the pod's cgroup. It leaves the
-// memory request alone, since the cgroup has none. As in the kubelet, a reported limit is the sum of the container limits,
-// even if the cgroup is unlimited because some container has no limit.
+// setFromCgroup copies into r the CPU request, CPU limit and memory limit that were last applied to the pod's cgroup.
+// Cgroups have no memory request, so that value is unchanged. As in the kubelet, each limit is the sum of the container
+// limits, even if one container has no limit and the cgroup is therefore unlimited.
 func setFromCgroup(in Input, r *v1.ResourceRequirements) {
 	sized := sizedPod(in)
 	if container.PodResources(sized).CpuShares > container.MinShares {
@@ -61,8 +61,8 @@ func setFromCgroup(in Input, r *v1.ResourceRequirements) {
 	setQuantity(&r.Limits, v1.ResourceMemory, limits)
 }
 
-// withPodLimits adds the values inherited from pod-level limits to a running container's resources. To match the kubelet, it
-// extends only requests or limits lists that are already non-empty.
+// withPodLimits returns a running container's resources, with unset values filled in from the pod-level limits. As in the
+// kubelet, an empty Requests or Limits map stays empty.
 func withPodLimits(in Input, own *v1.ResourceRequirements) *v1.ResourceRequirements {
 	r := own.DeepCopy()
 	if in.Pod.Spec.Resources == nil {

@@ -71,8 +71,8 @@ func startedInitContainers(list []v1.ContainerStatus) int {
 	return min(len(list), 1)
 }
 
-// stoppedWhilePending reports whether a pod is Failed only because it was stopped before all its containers had run. The
-// kubelet changes only the phase of such a pod, and leaves its conditions as they were while it was Pending.
+// stoppedWhilePending reports whether a Failed pod was merely stopped before all its containers had run. For such a pod,
+// the kubelet sets the phase to Failed but keeps the conditions from the Pending phase.
 func stoppedWhilePending(in Input, s *v1.PodStatus) bool {
 	if s.Reason != "" { // evicted, or past its deadline
 		return false

@@ -8,9 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// TestALostRecordKeepsTheReportedEnd checks that the API's exit code stays when the node has lost its
+// TestLostContainerKeepsItsReportedTermination checks that the API's exit code stays when the node has lost its
 // record of a pod that has ended.
-func TestALostRecordKeepsTheReportedEnd(t *testing.T) {
+func TestLostContainerKeepsItsReportedTermination(t *testing.T) {
 	ended := v1.ContainerStatus{Name: "c", State: v1.ContainerState{Terminated: &v1.ContainerStateTerminated{ExitCode: 5, Reason: "Error"}}}
 	pod := &v1.Pod{
 		Spec:   v1.PodSpec{Containers: []v1.Container{{Name: "c"}, {Name: "other"}}},

@@ -15,8 +15,9 @@
 //	                     ▼
 //	                  paused: the container will be replaced, or startup is complete
 //
-// The first attempt runs initialDelaySeconds after the container starts. For liveness and startup probes, the first one
-// that counts runs at the next multiple of periodSeconds. With Options.Eager, a failed network probe
-// is retried within milliseconds, so a server that needs 50 ms to listen does not wait a full periodSeconds to
-// become ready. These extra ("eager") attempts count only if they succeed, so they do not affect failureThreshold.
+// Probing begins initialDelaySeconds after the container starts. Liveness and startup probes cannot fail before the next
+// multiple of periodSeconds after that delay.
+//
+// With Options.Eager, a failed network probe is retried within milliseconds, so a server that needs 50 ms to listen does
+// not wait a full period to become ready. These early retries do not count toward failureThreshold.
 package probe

@@ -163,15 +163,17 @@ func (s *schedule) add(k key, pod *v1.Pod, c *Container, spec *v1.Container, pro
 	earliest := later(c.StartedAt.Add(seconds(probe.InitialDelaySeconds)), now)
 	first := earliest
 	if k.kind != Readiness {
-		// The kubelet first runs these probes at the next multiple of the period after the initial delay. An earlier
-		// failure could kill a container that starts in time there.
+		// Like the kubelet, first run liveness and startup probes at the next multiple of the period after the initial
+		// delay. Probing earlier could kill a slow-starting container that would survive under the kubelet.
 		first = later(earliest, c.StartedAt.Add(seconds(probe.InitialDelaySeconds).Truncate(period(probe))+period(probe)))
 	}
 	e := &probeState{key: k, name: c.Name, pod: pod, container: spec, probe: probe, podIP: c.PodIP, due: first, nextRegular: first, heapIndex: -1}
 	if s.opts.Eager && k.kind != Liveness && probe.Exec == nil {
 		e.due, e.eagerDelay = earliest, firstEagerDelay
 	} else if s.opts.Eager && k.kind == Readiness {
-		e.eagerDelay = time.Second // the kubelet retries at about this pace too, whenever it syncs a starting pod
+		// Retry exec readiness probes after a second. The kubelet is about as fast, because it probes a starting pod on
+		// every sync.
+		e.eagerDelay = time.Second
 	}
 	s.entries[k] = e
 	heap.Push(&s.queue, e)

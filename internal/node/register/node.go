@@ -30,7 +30,7 @@ type Pods struct {
 type State struct {
 	Addresses []v1.NodeAddress
 	Pods      Pods
-	// Annotations are added to those of the Config.
+	// Annotations are set on the Node in addition to Config.Annotations.
 	Annotations map[string]string
 	// Problems holds the errors that keep the node from being Ready, keyed by the reporting component.
 	Problems map[string]error
@@ -49,7 +49,7 @@ type State struct {
 type Reserve struct {
 	// Resources are reserved for the system and this agent.
 	Resources v1.ResourceList
-	// EvictionMemory and EvictionDisk are the eviction thresholds, which must remain free.
+	// EvictionMemory and EvictionDisk are the eviction thresholds: the amounts of memory and disk that must stay free.
 	EvictionMemory, EvictionDisk evict.Amount
 }
 
@@ -240,8 +240,8 @@ func merged(base, top map[string]string) map[string]string {
 	return out
 }
 
-// withExtended returns the desired resources, plus any other extended resources in the node's existing capacity.
-// This preserves resources that clients have patched into the capacity; their whole amount is allocatable.
+// withExtended returns the desired resources plus any extended resources that clients have patched into the Node's
+// status.capacity. The full capacity of such a resource is allocatable.
 func withExtended(desired, capacity v1.ResourceList) v1.ResourceList {
 	out := desired.DeepCopy()
 	for name, amount := range capacity {

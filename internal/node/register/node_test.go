@@ -56,7 +56,7 @@ func reserve() Reserve {
 }
 
 // The disk's size has the same format in capacity and allocatable, in which programs compare them.
-func TestFormatOfTheDisk(t *testing.T) {
+func TestEphemeralStorageQuantityFormat(t *testing.T) {
 	capacity := capacityOf(State{}, Machine{DiskBytes: 100 << 30})
 	allocatable := allocatableOf(capacity, reserve())
 	whole, left := capacity[v1.ResourceEphemeralStorage], allocatable[v1.ResourceEphemeralStorage]
@@ -128,7 +128,7 @@ func TestRuntimeHealth(t *testing.T) {
 	}
 }
 
-func TestMergeLeavesTheRestToItsOwners(t *testing.T) {
+func TestMergePreservesFieldsOfOtherWriters(t *testing.T) {
 	earlier, now := time.Unix(1000, 0), time.Unix(2000, 0)
 	existing := &v1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{"mine": "1", "kubernetes.io/hostname": "old"}},

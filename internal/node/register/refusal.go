@@ -41,7 +41,7 @@ func (f rejection) lasting(now time.Time) error {
 	if f.err == nil || now.Sub(f.since) < rejectionGracePeriod {
 		return nil
 	}
-	return fmt.Errorf("the API server rejects its status updates: %w", f.err)
+	return fmt.Errorf("the API server rejects the node's status updates: %w", f.err)
 }
 
 func (r *Registrar) noteRejection(err error) {

@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-func TestRefusalsThatLast(t *testing.T) {
+func TestPersistentStatusRejections(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	webhook := apierrors.NewInternalError(errors.New(`failed calling webhook "all.example.com"`))
 	slow := apierrors.NewInternalError(errors.New("etcdserver: request timed out"))

@@ -60,12 +60,12 @@ type Config struct {
 	Taints      []v1.Taint
 	ProviderID  string
 	Reserve     Reserve
-	// DataDir is on the file system whose size is reported as ephemeral storage.
+	// DataDir is the node's data directory. The size of its file system is reported as ephemeral storage capacity.
 	DataDir string
 
 	Client  kubernetes.Interface
 	Runtime Runtime
-	// Images and Events may be nil.
+	// Images lists the images for the Node's status, and Events records node events. Both are optional.
 	Images Images
 	Events Events
 	// RuntimeTimeout is how long the runtime may take to respond before it counts as down. Zero means 30 s, as in

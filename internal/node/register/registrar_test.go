@@ -102,7 +102,7 @@ func TestNodeBecomesReadyWithItsRuntime(t *testing.T) {
 	}
 }
 
-func TestNodeIsReconciledAndMadeAgain(t *testing.T) {
+func TestNodeIsReconciledAndRecreated(t *testing.T) {
 	client, runtime := fake.NewClientset(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{"keep": "me"}}}), &fakeRuntime{}
 	runtime.ready.Store(true)
 	r := start(t, client, runtime)

@@ -66,8 +66,9 @@ func joinProblems(problems []error) error {
 	return errors.New(text + "]")
 }
 
-// RecursiveReadOnly reports whether a runtime handler supports recursive read-only mounts. Until the runtime has
-// reported its features, it returns true, so that a mount fails instead of silently leaving submounts writable.
+// RecursiveReadOnly reports whether a runtime handler supports recursive read-only mounts. It assumes support until the
+// runtime has reported its features. If that assumption is wrong, the mount fails, which is safer than silently leaving
+// submounts writable.
 func (r *Registrar) RecursiveReadOnly(handler string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

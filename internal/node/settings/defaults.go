@@ -8,9 +8,11 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 )
 
-// showDefaults sets the unset fields of c to the values in effect, so that a client can read c from /configz, edit it
-// and write it back. staticPodPath, port and maxPods stay unset, because their defaults depend on the host. The
-// default disk percentages apply to at most 40 GiB, but KubeletConfiguration cannot express that cap.
+// showDefaults sets the unset fields of c to the values in effect, so that a client can read c from /configz, edit it and
+// write it back. staticPodPath, port and maxPods stay unset, because their defaults depend on the host.
+//
+// The default disk thresholds are percentages of the disk size or of 40 GiB, whichever is smaller. Only the percentages
+// are shown, because KubeletConfiguration has no field for the 40 GiB cap.
 func (s *Settings) showDefaults(c *kubelet.KubeletConfiguration) {
 	duration := func(d *metav1.Duration, value time.Duration) { d.Duration = cmp.Or(d.Duration, value) }
 	duration(&c.FileCheckFrequency, 20*time.Second)

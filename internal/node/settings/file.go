@@ -41,7 +41,7 @@ func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err 
 		return nil, nil, err
 	}
 	if kindOf.APIVersion != apiVersion || kindOf.Kind != kind {
-		return nil, nil, fmt.Errorf("a %s of apiVersion %s is needed, not %q of %q", kind, apiVersion, kindOf.Kind, kindOf.APIVersion)
+		return nil, nil, fmt.Errorf("expected kind %s and apiVersion %s, got %q and %q", kind, apiVersion, kindOf.Kind, kindOf.APIVersion)
 	}
 	c = &kubelet.KubeletConfiguration{}
 	strict, err := kjson.UnmarshalStrict(raw, c)

@@ -146,7 +146,9 @@ func (s *Settings) images(c *kubelet.KubeletConfiguration) (errs field.ErrorList
 		if *value < 0 || *value > 100 {
 			errs = append(errs, field.Invalid(field.NewPath(name), *value, "must be between 0 and 100"))
 		}
-		*to, s.Images.MaxCapacity = int(*value), 0 // a user-set percentage applies to the whole disk, so drop the size cap
+		// Clear MaxCapacity, which caps the disk size for the default thresholds. A percentage that the user sets applies
+		// to the whole disk.
+		*to, s.Images.MaxCapacity = int(*value), 0
 	}
 	percent("imageGCHighThresholdPercent", c.ImageGCHighThresholdPercent, &s.Images.HighPercent)
 	percent("imageGCLowThresholdPercent", c.ImageGCLowThresholdPercent, &s.Images.LowPercent)

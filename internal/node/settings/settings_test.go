@@ -15,14 +15,14 @@ import (
 
 const head = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"
 
-func TestParseSaysWhatIsWrong(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	for name, tc := range map[string]struct{ in, want string }{
 		"a field that is not there": {head + "maxPodz: 3\n", `strict decoding error: unknown field "maxPodz"`},
 		"two of them":               {head + "a: 1\nb: 2\n", `strict decoding error: unknown field "a", unknown field "b"`},
 		"a field said twice":        {head + "maxPods: 3\nmaxPods: 4\n", `key "maxPods" already set in map`},
 		"another case":              {head + "maxpods: 3\n", `unknown field "maxpods"`},
 		"a wrong type":              {head + "maxPods: many\n", "cannot unmarshal string into Go struct field"},
-		"another kind":              {"apiVersion: v1\nkind: Pod\n", `a KubeletConfiguration of apiVersion kubelet.config.k8s.io/v1beta1 is needed, not "Pod" of "v1"`},
+		"another kind":              {"apiVersion: v1\nkind: Pod\n", `expected kind KubeletConfiguration and apiVersion kubelet.config.k8s.io/v1beta1, got "Pod" and "v1"`},
 		"no YAML":                   {"{", "did not find expected"},
 	} {
 		if _, _, err := Parse([]byte(tc.in)); err == nil || !strings.Contains(err.Error(), tc.want) {
@@ -31,8 +31,8 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestParseNamesFieldsWithoutEffect also checks that empty fields, of which kubeadm writes many, are not reported.
-func TestParseNamesFieldsWithoutEffect(t *testing.T) {
+// TestParseReportsUnsupportedFields also checks that empty fields, of which kubeadm writes many, are not reported.
+func TestParseReportsUnsupportedFields(t *testing.T) {
 	_, ignored, err := Parse([]byte(head + `
 maxPods: 50
 cgroupDriver: systemd
@@ -47,7 +47,7 @@ rotateCertificates: true
 	}
 }
 
-func TestEveryEffectiveFieldIsOne(t *testing.T) {
+func TestEverySupportedFieldExists(t *testing.T) {
 	for _, name := range supportedFields {
 		// A field that doesn't exist is refused whatever its value is, one that does only for a wrong type.
 		if _, _, err := Parse([]byte(head + name + ": null\n")); err != nil && strings.Contains(err.Error(), "unknown field") {
@@ -125,7 +125,7 @@ userNamespaces: {idsPerPod: 131072}
 	}
 }
 
-func TestNewSaysAllThatIsWrong(t *testing.T) {
+func TestNewReportsAllValidationErrors(t *testing.T) {
 	c, _, err := Parse([]byte(head + `
 staticPodPath: relative
 staticPodURL: "gopher://x"

@@ -86,7 +86,7 @@ func (l *logind) prepare(t *testing.T, begins bool) {
 	}
 }
 
-func TestLogindIsHeldUpUntilThePodsHaveEnded(t *testing.T) {
+func TestShutdownIsInhibitedUntilPodsTerminate(t *testing.T) {
 	connect := bus(t)
 	server := startLogind(t, connect())
 	ended, resumed := make(chan struct{}), make(chan struct{})

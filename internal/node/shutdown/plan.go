@@ -14,7 +14,8 @@ import (
 // critical is the priority of system-cluster-critical, the lowest system priority class.
 const critical int32 = 2_000_000_000
 
-// Step is the grace period for pods with at least a given priority, up to the priority of the next step.
+// Step is one stage of a graceful shutdown. Its grace period applies to pods whose priority is at least Priority and
+// below the next step's Priority.
 type Step struct {
 	Priority int32
 	Grace    time.Duration

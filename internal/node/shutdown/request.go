@@ -21,8 +21,8 @@ func (m *Manager) Request(ctx context.Context, total, forCritical time.Duration)
 	return m.Shutdown(ctx, steps...)
 }
 
-// Watch delays the host's shutdown until the pods have terminated, if graceful node shutdown is configured. It runs
-// until ctx is cancelled, and returns immediately without that configuration.
+// Watch waits for host shutdowns and delays them until the pods have terminated. It runs until ctx is cancelled. If
+// graceful node shutdown is not configured, it returns immediately.
 func (m *Manager) Watch(ctx context.Context) error {
 	needs := Total(m.cfg.Steps)
 	if needs == 0 {

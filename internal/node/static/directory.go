@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// defaultInterval is how often a source is read regardless of file system events; the same as
-	// upstream's.
+	// defaultInterval is how often manifests are reread even without file system events. It matches the kubelet's
+	// default.
 	defaultInterval = 20 * time.Second
 	// settleTime is how long a directory must be unchanged before it is read, so that a file is not
 	// read while it is being written.

@@ -112,7 +112,7 @@ func decodeDocument(raw []byte) ([]*v1.Pod, error) {
 		}
 		return pods, nil
 	}
-	return nil, fmt.Errorf("invalid manifest: a Pod of apiVersion v1 is needed, not %q of %q", kind.Kind, kind.APIVersion)
+	return nil, fmt.Errorf("invalid manifest: expected kind Pod and apiVersion v1, got %q and %q", kind.Kind, kind.APIVersion)
 }
 
 // complete sets the fields that the API server and scheduler would set on a regular pod, and validates the pod.
@@ -183,8 +183,8 @@ func tolerateNoExecute(pod *v1.Pod) {
 	pod.Spec.Tolerations = append(pod.Spec.Tolerations, want)
 }
 
-// stampSeen sets the annotation with the time at which the agent first saw the pod, and returns the
-// times by UID.
+// stampSeen annotates each pod with the time at which the agent first saw it. It returns these timestamps by pod UID, to
+// be passed to the next call.
 func stampSeen(pods []*v1.Pod, before map[types.UID]string, now time.Time) map[types.UID]string {
 	after := map[types.UID]string{}
 	for _, pod := range pods {

@@ -80,8 +80,8 @@ func (s *Source) Run(ctx context.Context, set func([]*v1.Pod)) error {
 	return ctx.Err()
 }
 
-// mergedSources merges the pods from the directory and the URL. It delivers nothing until every source has reported
-// once, because an incomplete list would stop the missing pods.
+// mergedSources merges the static pods from the directory and the URL. It delivers nothing until each source has reported
+// once, because the agent would stop any pod that is absent from a partial list.
 type mergedSources struct {
 	set      func([]*v1.Pod)
 	expected int
@@ -89,8 +89,8 @@ type mergedSources struct {
 	mu    sync.Mutex
 	parts map[string][]*v1.Pod
 	seen  map[types.UID]string
-	// last is the most recently delivered list, or nil. Whole pods are compared, because a manifest with an explicit UID
-	// can change while its UID stays the same.
+	// last is the most recently delivered pod list, or nil. Detecting changes needs whole pods rather than UIDs, because
+	// a manifest that sets its own UID keeps it when edited.
 	last []*v1.Pod
 }
 

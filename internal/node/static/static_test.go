@@ -65,7 +65,7 @@ func TestParse(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                      "manifest is empty",
 		"a: [":                                  "invalid manifest",
-		"apiVersion: apps/v1\nkind: Deployment": `a Pod of apiVersion v1 is needed, not "Deployment" of "apps/v1"`,
+		"apiVersion: apps/v1\nkind: Deployment": `expected kind Pod and apiVersion v1, got "Deployment" and "apps/v1"`,
 		"apiVersion: v1\nkind: Pod":             "name is needed",
 		manifest("a", `""`):                     "spec.containers[0].image: Required",
 		strings.Replace(manifest("a", "x"), "spec: {", "spec: {serviceAccountName: s, ", 1):                                       "static pods may not reference serviceaccounts",
@@ -129,7 +129,7 @@ func write(t *testing.T, dir, name, text string) {
 	}
 }
 
-func TestFolder(t *testing.T) {
+func TestDirectorySource(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.yaml", manifest("a", "x"))
 	sets := follow(t, Config{Path: dir})
@@ -148,7 +148,7 @@ func TestFolder(t *testing.T) {
 	expect(t, sets, "b-n=y2")
 }
 
-func TestFolderThatIsNone(t *testing.T) {
+func TestMissingManifestDirectory(t *testing.T) {
 	expect(t, follow(t, Config{Path: filepath.Join(t.TempDir(), "none")}), "")
 	expect(t, follow(t, Config{}), "")
 }
@@ -231,9 +231,9 @@ func TestMirrors(t *testing.T) {
 	}
 }
 
-// TestMirrorsOfAnAgentThatIsHeldToItsPods has an API server that answers Forbidden instead of NotFound for a mirror pod that
-// does not exist, as the node authorizer does.
-func TestMirrorsOfAnAgentThatIsHeldToItsPods(t *testing.T) {
+// TestMirrorPodsWithNodeAuthorizer uses an API server that returns Forbidden instead of NotFound for a missing mirror
+// pod, as the node authorizer does.
+func TestMirrorPodsWithNodeAuthorizer(t *testing.T) {
 	pods, err := parse([]byte(manifest("a", "x")), origin{"file", "f"}, "n", Rules{})
 	if err != nil {
 		t.Fatal(err)

@@ -30,8 +30,8 @@ type urlSource struct {
 	reported string
 }
 
-// run passes all pods to the callback whenever the response has changed. While there is no valid
-// response the last pods are kept.
+// run polls the URL and passes all of its pods to the callback whenever the response changes. If a poll fails or the
+// response is invalid, the previous pods are kept.
 func (p *urlSource) run(ctx context.Context, set func([]*v1.Pod)) {
 	tick := time.NewTicker(p.every)
 	defer tick.Stop()

@@ -18,7 +18,7 @@ type Usage = tree.Usage
 // and the termination messages.
 var mountedFiles = []string{"etc-hosts", "containers"}
 
-// MeasurePod walks a pod's volumes, logs and mounted files.
+// MeasurePod returns the disk usage of a pod's volumes, logs, /etc/hosts and termination message files.
 func MeasurePod(podsDir, logsDir string, pod *v1.Pod) PodDisk {
 	podDir := filepath.Join(podsDir, string(pod.UID))
 	out := PodDisk{Volumes: map[string]Usage{}, Logs: map[string]Usage{}}

@@ -39,7 +39,7 @@ type Images interface {
 type Config struct {
 	NodeName string
 	Runtime  Runtime
-	// Images may be nil.
+	// Images reports the disk usage of the image store. It is optional.
 	Images Images
 	Pods   func() []*v1.Pod
 	// VolumePath returns the host path of a pod's volume. If nil, claims are not measured.
@@ -168,7 +168,8 @@ func (p *Provider) sample(system bool) (now, before Host, err error) {
 // window holds two samples that are at least minRateInterval apart.
 type window struct{ older, newer Host }
 
-// add stores the sample if minRateInterval has passed, and returns the older sample to use as the baseline for rates.
+// add records a sample, unless the previous sample is less than minRateInterval old. It returns the older of the window's
+// two samples, which is the baseline for computing rates.
 func (w *window) add(now Host) Host {
 	if w.newer.At.IsZero() || now.At.Sub(w.newer.At) >= minRateInterval {
 		w.older, w.newer = w.newer, now

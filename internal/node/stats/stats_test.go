@@ -108,7 +108,7 @@ func TestSummary(t *testing.T) {
 	}
 }
 
-func TestNodeAlone(t *testing.T) {
+func TestNodeStatsDoNotNeedTheRuntime(t *testing.T) {
 	node, err := newProvider(t, fakeRuntime{errors.New("is not asked")}).Node(context.Background())
 	if err != nil || *node.Memory.WorkingSetBytes != 500<<10 || *node.Fs.Inodes == 0 {
 		t.Errorf("%+v %v", node, err)
@@ -243,7 +243,7 @@ func TestVolumesAreCountedByType(t *testing.T) {
 	}
 }
 
-func TestPodsAreMeasuredAsOftenAsTheyAreCheap(t *testing.T) {
+func TestDiskMeasurementIntervalScalesWithCost(t *testing.T) {
 	for took, want := range map[time.Duration]time.Duration{time.Millisecond: 5 * time.Second, time.Second: 20 * time.Second, time.Hour: time.Minute} {
 		if got := validFor(took); got != want {
 			t.Errorf("after %v it is good for %v, want %v", took, got, want)

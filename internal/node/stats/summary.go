@@ -30,13 +30,13 @@ type Input struct {
 	// Sandboxes and Pods are matched by UID.
 	Sandboxes []*runtimeapi.PodSandboxStats
 	Pods      []*v1.Pod
-	// Disk is the node's file system. ImageDisk is the image file system, or nil if it is the same. Images is the usage
-	// of the image store.
+	// Disk is the node's file system. ImageDisk is the dedicated image file system, or nil if images are stored on Disk.
+	// Images is the disk usage of the image store.
 	Disk, ImageDisk *FileSystem
 	Images          *Usage
 	// PodDisks holds the disk usage of pods, by UID.
 	PodDisks map[string]PodDisk
-	// Claims are the file systems and block devices of claims, by pod UID and volume.
+	// Claims holds the usage of PersistentVolumeClaim volumes, keyed by pod UID and then by volume name.
 	Claims map[string]map[string]FileSystem
 }
 
@@ -116,7 +116,7 @@ func fileSystem(at metav1.Time, s *FileSystem) *statsapi.FsStats {
 		InodesFree: &s.InodesFree, Inodes: &s.Inodes, InodesUsed: &s.InodesUsed}
 }
 
-// usage returns the file system's stats, with the used bytes and inodes replaced by the given values.
+// usage returns FsStats that combine the capacity and free space of file system s with the given usage.
 func usage(at metav1.Time, s *FileSystem, used Usage) *statsapi.FsStats {
 	out := fileSystem(at, s)
 	out.UsedBytes, out.InodesUsed = &used.Bytes, &used.Inodes

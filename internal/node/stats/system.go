@@ -12,8 +12,8 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-// Cgroups are the paths of the cgroups that the summary lists as system containers, besides the agent's own. Empty
-// paths and nonexistent cgroups are skipped.
+// Cgroups holds the cgroup paths of the stats summary's system containers. The node agent's cgroup is added
+// automatically. Empty paths and nonexistent cgroups are skipped.
 type Cgroups struct{ Pods, Runtime, Misc string }
 
 // addRootCgroup takes the node's memory usage from the root cgroup, like upstream, so that a node in a container reports the

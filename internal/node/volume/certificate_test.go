@@ -95,7 +95,7 @@ func TestPodCertificate(t *testing.T) {
 	}
 }
 
-func TestRefusedPodCertificate(t *testing.T) {
+func TestRejectedPodCertificate(t *testing.T) {
 	r := certificateRig(t)
 	s := &signer{t: t, verdict: certificatesv1.PodCertificateRequestConditionTypeDenied}
 	s.serve(r)

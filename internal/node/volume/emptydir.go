@@ -64,10 +64,10 @@ func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, mem
 	return createEmptyDir(dir, mode, fsGroup(pod), mount)
 }
 
-// createEmptyDir creates dir, calls mount unless it is nil, and sets the mode and group. A marker file exists meanwhile, so
-// that the next call completes a setup that was interrupted.
+// createEmptyDir creates dir, runs the optional mount callback, and sets the mode and group. It keeps a marker file until
+// it has finished, so that the next call can detect and complete an interrupted setup.
 func createEmptyDir(dir string, mode fs.FileMode, group *int64, mount func() error) error {
-	marker := dir + ".pending" // volume names contain no dots
+	marker := dir + ".pending" // cannot collide with another volume, because volume names contain no dots
 	isMounted, err := mounted(dir)
 	if err != nil || (isMounted || mount == nil && exists(dir)) && !exists(marker) {
 		return err

@@ -141,9 +141,9 @@ func (d *driverServer) NodeUnpublishVolume(context.Context, *pb.NodeUnpublishVol
 	return &pb.NodeUnpublishVolumeResponse{}, nil
 }
 
-// TestAHangingDriverStopsNoOtherPods: while many pods wait for a driver that hangs, others get their
+// TestHangingDriverDoesNotBlockOtherPods: while many pods wait for a driver that hangs, others get their
 // volumes, and new tokens.
-func TestAHangingDriverStopsNoOtherPods(t *testing.T) {
+func TestHangingDriverDoesNotBlockOtherPods(t *testing.T) {
 	hangs, works := &driverServer{name: "hangs", asked: make(chan struct{})}, &driverServer{name: "works"}
 	r := newRig(t, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "n"}}, inlineDriver("hangs"), inlineDriver("works"))
 	registerDrivers(r, hangs, works)

@@ -22,8 +22,8 @@ func (h hostPath) setUp(context.Context, *Manager, *podVolume, *inputs) error {
 	return checkHostPath(h.HostPathVolumeSource)
 }
 
-// hostPath returns the path and creates a directory there if it is missing, as other CRI runtimes do. If the source has
-// a type, setUp has already verified that the path exists.
+// hostPath returns the volume's path on the host. Like other CRI runtimes, it creates a missing path as a directory. If
+// the hostPath's type field is set, setUp has already verified that the path exists.
 func (h hostPath) hostPath(*podVolume) (string, error) {
 	if _, err := os.Lstat(h.Path); errors.Is(err, fs.ErrNotExist) {
 		return h.Path, os.MkdirAll(h.Path, 0o755)

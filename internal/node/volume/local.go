@@ -42,8 +42,8 @@ func (l local) hostPath(v *podVolume) (string, error) {
 	return l.path, nil
 }
 
-// mountPoint returns where a device's file system is mounted for a pod. It is a subdirectory, because a mount on v.dir
-// would hide v.dir's sticky bit, which marks that fsGroup has yet to be applied.
+// mountPoint returns the subdirectory of v.dir at which the device is mounted. Mounting on v.dir itself would hide its
+// sticky bit, which this package uses as a "fsGroup not yet applied" flag.
 func (local) mountPoint(v *podVolume) string { return filepath.Join(v.dir, "mount") }
 
 // setUp checks the directory or device, and mounts a device with a file system. It applies fsGroup when the pod first

@@ -55,7 +55,7 @@ type Config struct {
 	RecursiveReadOnly func(handler string) bool
 	// CSI mounts the volumes of CSI drivers. If nil, CSI volumes are not supported.
 	CSI CSI
-	// Claims records the expansion of local volumes in their claims. If nil, local volumes are not expanded.
+	// Claims updates a PersistentVolumeClaim when its local volume is expanded. If nil, local volumes are not expanded.
 	Claims *expansion.Claims
 	// Node returns this node's API object, for volumes with node affinity. May be nil.
 	Node func() *v1.Node
@@ -133,8 +133,8 @@ func New(cfg Config) (*Manager, error) {
 	return m, nil
 }
 
-// Run refreshes volumes as objects change and tokens age, until ctx is done. It invokes the callback for a pod whose
-// Setup failed when an object that the pod needs has changed.
+// Run keeps volume contents and tokens up to date until ctx is done. If a pod's Setup has failed and an API object that
+// the pod needs then changes, Run invokes the callback so that the caller can retry Setup.
 func (m *Manager) Run(ctx context.Context, changed func(types.UID)) error {
 	m.mu.Lock()
 	m.unblocked = changed
@@ -249,7 +249,7 @@ func (m *Manager) watchObjects(state *podState, refs []Ref) {
 	state.refs = refs
 }
 
-// unwatchObject ends one pod's use of an object. The caller holds m.mu.
+// unwatchObject releases a pod's reference to the watch of an API object. The caller holds m.mu.
 func (m *Manager) unwatchObject(ref Ref, uid types.UID) {
 	delete(m.users[ref], uid)
 	if len(m.users[ref]) == 0 {

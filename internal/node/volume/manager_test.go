@@ -141,7 +141,7 @@ func configMap(name string, version int, data map[string]string) *v1.ConfigMap {
 	return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "ns", ResourceVersion: fmt.Sprint(version)}, Data: data}
 }
 
-func TestLifeOfAPodsVolumes(t *testing.T) {
+func TestPodVolumeLifecycle(t *testing.T) {
 	r := newRig(t,
 		configMap("cm", 1, map[string]string{"key": "old", "gone": "x"}),
 		&v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "s", Namespace: "ns", ResourceVersion: "1"}, Data: map[string][]byte{"password": []byte("pw")}})
@@ -215,7 +215,7 @@ func TestLifeOfAPodsVolumes(t *testing.T) {
 	}
 }
 
-func TestSetupSaysWhatIsMissingAndWhenItCame(t *testing.T) {
+func TestSetupReportsMissingObjectsAndSignalsRetry(t *testing.T) {
 	r := newRig(t)
 	pod := podWith(configMapVolume("config", "late"),
 		volumeOf("pvc", v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "c"}}),
@@ -243,7 +243,7 @@ Unable to attach or mount volumes: unmounted volumes=[old], unattached volumes=[
 	r.reads(r.path(pod, "config", "k"), "v")
 }
 
-func TestUnmountedVolumesHoldNothingUp(t *testing.T) {
+func TestUnusedVolumesDoNotBlockSetup(t *testing.T) {
 	r := newRig(t)
 	pod := podWith(configMapVolume("config", "missing"))
 	pod.Spec.Containers[0].VolumeMounts = nil
@@ -396,7 +396,7 @@ func TestMounts(t *testing.T) {
 	}
 }
 
-func TestMountsWithoutAFolderOfTheirOwn(t *testing.T) {
+func TestHostPathAndImageMounts(t *testing.T) {
 	r := newRig(t)
 	missing := filepath.Join(t.TempDir(), "not", "there")
 	pod := podWith(
@@ -469,8 +469,8 @@ func TestSubPathStaysInItsVolume(t *testing.T) {
 	}
 }
 
-// TestTearDownSparesWhatIsMounted is a loss that happened: a pod's directory was removed across a bind mount.
-func TestTearDownSparesWhatIsMounted(t *testing.T) {
+// TestTearDownPreservesMountedData is a regression test: removing a pod directory once deleted data through a bind mount.
+func TestTearDownPreservesMountedData(t *testing.T) {
 	r := newRig(t)
 	precious := filepath.Join(t.TempDir(), "precious")
 	if err := os.MkdirAll(filepath.Join(precious, "sub"), 0o750); err != nil {
@@ -499,7 +499,7 @@ func TestTearDownSparesWhatIsMounted(t *testing.T) {
 	}
 }
 
-func TestStrangeUIDs(t *testing.T) {
+func TestTearDownRejectsInvalidUIDs(t *testing.T) {
 	r := newRig(t)
 	for _, uid := range []types.UID{"", ".", "..", "a/b"} {
 		if err := r.m.TearDown(context.Background(), uid); err == nil {

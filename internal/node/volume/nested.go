@@ -58,8 +58,8 @@ func hasAPIContents(vol *v1.Volume) bool {
 // isBelow reports whether inner is below outer. Both are clean and end with a slash.
 func isBelow(outer, inner string) bool { return inner != outer && strings.HasPrefix(inner, outer) }
 
-// makeMountPoint creates a directory or an empty file in the volume's directory, matching the type of the mount's
-// source. It follows no symbolic links out of the directory; the volume's own links stay inside it.
+// makeMountPoint creates a mount point inside the volume directory dir: a directory if the mount's source is a directory,
+// and an empty file otherwise. It follows only symlinks that stay inside dir, such as ..data.
 func makeMountPoint(dir, path string, mount *runtimeapi.Mount) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -75,8 +75,8 @@ func makeMountPoint(dir, path string, mount *runtimeapi.Mount) error {
 			return makeMountFile(root, path)
 		}
 	}
-	// The volume's links lead into a directory that the next update deletes, which would detach the mount. As in the
-	// kubelet, the mount point therefore takes the place of such a link.
+	// If the path starts with a symlink into ..data, replace the symlink with a real directory, as the kubelet does. The
+	// next volume update deletes the symlink's target, which would detach the mount.
 	top, _, _ := strings.Cut(path, "/")
 	if target, err := root.Readlink(top); err == nil && target == filepath.Join(dataLink, top) {
 		if err := root.Remove(top); err != nil {

@@ -48,7 +48,9 @@ func (o *objects) acquire(ref Ref) {
 			s.users++
 			return
 		}
-		s.cancel() // an immutable object is no longer watched, and it may have been recreated since its last use
+		// Discard the cached copy and start a new watch. Immutable objects are not watched, so this one may have been
+		// deleted and recreated unnoticed.
+		s.cancel()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &objectStore{ref: ref, users: 1, cancel: cancel, changed: o.changed, items: map[string]runtime.Object{}}

@@ -29,11 +29,12 @@ func fsGroup(pod *v1.Pod) *int64 {
 	return pod.Spec.SecurityContext.FSGroup
 }
 
-// setGroup recursively changes the group of the tree at root, grants the group read access (and write access unless
-// readOnly), and sets the set-group-ID bit of directories, so that new files get the group too. A nil group changes
-// nothing. Symbolic links are changed, not followed. With policy OnRootMismatch nothing is changed if root has the
-// group and its permissions already. As in the kubelet, files that cannot be changed, such as those on NFS with
-// root squashing, are skipped.
+// setGroup applies fsGroup to a directory tree. It sets each file's group and grants that group read access, plus write
+// access unless readOnly is set. Directories get the setgid bit, so that new files inherit the group.
+//
+// setGroup does nothing if group is nil, or if the policy is OnRootMismatch and the top directory already has the right
+// group and permissions. It changes symlinks without following them. Like the kubelet, it skips files that cannot be
+// changed, such as those on NFS with root squashing.
 func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupChangePolicy) error {
 	if group == nil {
 		return nil
@@ -89,10 +90,11 @@ func giveToGroup(handle *os.File, group int, bits fs.FileMode) error {
 	return nil
 }
 
-// On a volume that outlives its pods, fsGroup is applied only when the pod first mounts it, so the pod's own
-// ownership and mode changes survive agent restarts, label changes and reboots. A sticky bit on the pod's directory
-// for the volume means that fsGroup is still to be applied. Directories from earlier proa versions lack the bit,
-// which is correct because their pods have already run.
+// On a persistent volume, fsGroup is applied only when a pod first mounts it. This preserves the pod's later chown and
+// chmod calls across agent restarts, label changes and reboots.
+//
+// The sticky bit on the pod's volume directory serves as a "fsGroup not yet applied" flag. Directories from earlier proa
+// versions lack the bit and need no migration, because their pods have already run.
 const (
 	volumeDirMode     = 0o750
 	firstMountPending = fs.ModeSticky

@@ -155,8 +155,8 @@ func (h *hangingCSI) Mount(ctx context.Context, v *csi.Volume, dir string, repub
 	return mounted, err
 }
 
-// TestAHangingDriverStopsNoTokens: neither those of other pods nor those of its own.
-func TestAHangingDriverStopsNoTokens(t *testing.T) {
+// TestHangingDriverDoesNotBlockTokenRotation covers both the pod that uses the driver and other pods.
+func TestHangingDriverDoesNotBlockTokenRotation(t *testing.T) {
 	r := newRig(t)
 	driver := &hangingCSI{fakeCSI{t.TempDir()}, make(chan struct{}, 100)}
 	var late atomic.Bool
@@ -194,8 +194,8 @@ func TestAHangingDriverStopsNoTokens(t *testing.T) {
 	}
 }
 
-// TestVolumesOfAMovedDataFolder: the path in the volume is that of the old directory, which may still be there.
-func TestVolumesOfAMovedDataFolder(t *testing.T) {
+// TestVolumesOfAMovedDataDirectory: the path in the volume is that of the old directory, which may still be there.
+func TestVolumesOfAMovedDataDirectory(t *testing.T) {
 	old, moved := filepath.Join(t.TempDir(), "storage"), filepath.Join(t.TempDir(), "storage")
 	claim, volume := claimFor("data", v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: filepath.Join(old, "pv-data")}})
 	volume.Annotations = map[string]string{"pv.kubernetes.io/provisioned-by": localpath.Provisioner}

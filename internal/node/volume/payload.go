@@ -102,8 +102,8 @@ func userOr(user, fallback *int64) *int64 {
 	return fallback
 }
 
-// credentialFile creates the file of a token or trust bundle. If the user or group that reads the file is known, only
-// that user or group gets access. For a group, 0600 becomes 0640 when fsGroup is applied.
+// credentialFile returns the File for a token or trust bundle. If the file has an owner or the pod has an fsGroup, the
+// mode is restricted to 0600. Applying fsGroup later widens it to 0640.
 func credentialFile(data []byte, mode *int32, user *int64, own ownership) File {
 	file := File{Data: data, Mode: modeOr(nil, mode), User: userOr(user, own.fsUser)}
 	if file.User != nil || own.fsGroup != nil {

@@ -131,8 +131,8 @@ func TestTokenRotation(t *testing.T) {
 	})
 }
 
-// TestAClockThatIsPutRight checks that a token is renewed which the API server sees as expired, or as one from the future.
-func TestAClockThatIsPutRight(t *testing.T) {
+// TestTokenIsRotatedAfterClockJump checks that a token is rotated if it appears expired or issued in the future.
+func TestTokenIsRotatedAfterClockJump(t *testing.T) {
 	now := time.Now()
 	inUse := token{issued: now, expires: now.Add(time.Hour)}
 	for shown, want := range map[time.Duration]bool{-2 * time.Hour: true, -time.Second: false, time.Minute: false, 24 * time.Hour: true} {

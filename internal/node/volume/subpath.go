@@ -164,9 +164,9 @@ func bindAsPeer(source *os.File, target string, recursive bool) error {
 	return unix.Mount(fdPath(source), target, "", flags, "")
 }
 
-// bindAsSlave creates a bind mount that receives the source's mounts and propagates nothing back. Attaching the mount also
-// creates a copy below /var/lib/kubelet, so MS_SLAVE is set beforehand to cover that copy too. On kernels before 5.12, which lack
-// mount_setattr, it falls back to a plain bind mount.
+// bindAsSlave creates a bind mount with slave propagation: it receives mounts from the source but sends none back.
+// MS_SLAVE is set before the mount is attached, so that the copy that propagates to /var/lib/kubelet is a slave too.
+// Kernels before 5.12 lack mount_setattr and get a plain bind mount.
 func bindAsSlave(source *os.File, target string, recursive bool) error {
 	flags := uint(unix.AT_EMPTY_PATH)
 	if recursive {

@@ -92,8 +92,8 @@ type Network interface {
 	Recover(context.Context)
 }
 
-// Serve creates the CRI service, serves it and the image store on their sockets, and returns the CRI image service. The
-// optional listening callback runs once clients can connect.
+// Serve starts the CRI service and the image store's API, each on its own socket, and returns the CRI image service. The
+// last argument is an optional callback that runs once CRI clients can connect.
 func (r *Runtime) Serve(ctx context.Context, components *errgroup.Group, network Network, listening func()) (*images.CRIServer, error) {
 	handlers, err := config.RuntimeHandlers(r.cfg.RuntimesFile)
 	if err != nil {

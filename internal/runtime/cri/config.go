@@ -15,15 +15,16 @@ type Config struct {
 	StateDir string
 	// ContainersDir holds the containers' mount points and nothing else.
 	ContainersDir string
-	// LayersDir identifies the file system of the writable layers in statistics. It defaults to ContainersDir.
+	// LayersDir is the mount point that statistics report for the containers' writable layers. It defaults to
+	// ContainersDir.
 	LayersDir string
 	// CgroupParent is the parent cgroup of pods whose config has none, like "/proa-1a2b3c4d/cri".
 	CgroupParent string
 	// Handlers maps each RuntimeClass handler name to the command and global options of an OCI runtime. The empty name
 	// selects the built-in runtime, which is always available.
 	Handlers map[string][]string
-	// Libcontainer makes the built-in runtime start all containers with libcontainer, instead of the faster package
-	// oci/launch.
+	// Libcontainer makes the built-in runtime start all containers with runc's libcontainer instead of proa's own, faster
+	// launcher (package oci/launch).
 	Libcontainer bool
 	// Version is proa's version, which is reported as the runtime version.
 	Version string

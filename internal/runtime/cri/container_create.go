@@ -201,8 +201,8 @@ func (m *containerCreation) users(_ context.Context, in *spec.Input) (err error)
 	return err
 }
 
-// chownEtc gives the pod's /etc files to the root user of its user namespace, if the kernel cannot ID-map the tmpfs that
-// holds them.
+// chownEtc makes the root user of the pod's user namespace the owner of the pod's /etc files. It is a fallback for
+// kernels that do not support idmapped tmpfs mounts.
 func chownEtc(_ context.Context, in *spec.Input) error {
 	sb := &in.Sandbox
 	if len(sb.UIDMappings) == 0 || handlerFeatures().UserNamespaces {
@@ -282,8 +282,8 @@ func (m *containerCreation) imageVolumes(_ context.Context, in *spec.Input) erro
 	return nil
 }
 
-// fillVolume copies the image's files at path, preserving ownership. If there are none, the container's root user owns
-// the volume.
+// fillVolume copies the image's files at path into the volume directory dir, preserving ownership. If the image lacks
+// that path, dir stays empty and is owned by the container's root user.
 func (m *containerCreation) fillVolume(dir string, in *spec.Input, path string) error {
 	source, err := securejoin.SecureJoin(in.Rootfs, path)
 	if err != nil {

@@ -27,9 +27,10 @@ func (s *Service) snapshot(c *container) (st keeper.ContainerStatus, sandboxRead
 	return c.status, c.sandbox.ready() && !c.sandbox.closing
 }
 
-// StartContainer runs the container's command. On failure, the container is reported as exited with code 128 and the error as
-// its message. If the container was lost because the keeper (container supervisor) exited while creating it, StartContainer
-// removes it so that the caller recreates it.
+// StartContainer runs the container's command. On failure, the container's status shows exit code 128 and the error.
+//
+// If the keeper (container supervisor) exited while creating the container, StartContainer removes the container, so that
+// the caller creates it again.
 func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartContainerRequest) (*runtimeapi.StartContainerResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {

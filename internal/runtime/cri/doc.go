@@ -18,11 +18,12 @@
 //	RemoveContainer   keeper ─▶ unmount ─▶ snapshot ─▶ record
 //	RemovePodSandbox  keeper (stop) ─▶ network ─▶ containers ─▶ keeper ─▶ record
 //
-// At startup, reconcile compares the records with the keeper, the image store and the mount points, and decides what is
-// adopted and what is cleaned up (recovery.go). From then on the keeper's events update the statuses
-// (keeper_events.go). A status only moves forward (created → running → exited), so it does not matter whether the
-// response to a call or its event arrives first. Subscribers get an event for each step, with the statuses of the whole
-// pod.
+// At startup, reconcile compares the saved records with the state of the keeper (container supervisor), the image store
+// and the mount points. It decides what to adopt and what to clean up (recovery.go).
+//
+// After startup, events from the keeper (container supervisor) update the statuses (keeper_events.go). A status only
+// moves forward (created → running → exited), so responses and events may arrive in any order. Each transition is sent to
+// subscribers, with the statuses of the whole pod.
 //
 // Locking. Service.mu guards the maps and the values in them, and is never held during slow work. sandbox.op and
 // container.op allow one start, update or removal at a time; they are locked before Service.mu. The containers of a pod

@@ -105,8 +105,8 @@ func (s *Service) exec(ctx context.Context, c *container, cmd []string, p pipes)
 	return s.execWithin(ctx, 0, c, cmd, p)
 }
 
-// execWithin is like exec but kills the command after timeout, if positive. The wait for output from the command's children
-// is bounded only by ctx.
+// execWithin is like exec, but kills the command if it exceeds a positive timeout. The timeout does not cover child
+// processes that keep the output pipes open; execWithin waits for those until ctx is done.
 func (s *Service) execWithin(ctx context.Context, timeout time.Duration, c *container, cmd []string, p pipes) (code int, err error) {
 	run := ctx
 	if timeout > 0 {
@@ -140,7 +140,8 @@ func (s *Service) execWithin(ctx context.Context, timeout time.Duration, c *cont
 	return exit.Code, w.drain(ctx)
 }
 
-// execPipes connects the pipes of a process with readers and writers. processEnds are passed to the process.
+// execPipes connects an exec'd process's stdio to the caller's readers and writers. Each pipe has one end in processEnds,
+// for the process, and the other in ourEnds.
 type execPipes struct {
 	processEnds, ourEnds []*os.File
 	feed                 []func()

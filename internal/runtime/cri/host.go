@@ -37,7 +37,8 @@ func probeHost() (spec.Host, error) {
 		return h, err
 	}
 	h.Seccomp = exists("/proc/sys/kernel/seccomp")
-	nested := userns.RunningInUserNS() // in a user namespace, capabilities do not apply to host-wide resources
+	// Detect a user namespace: there, capabilities do not permit loading AppArmor profiles or lowering OOM scores.
+	nested := userns.RunningInUserNS()
 	if h.AppArmor = apparmor.HostSupports() && !nested; h.AppArmor {
 		h.DefaultAppArmorProfile = defaultAppArmorProfile
 	}

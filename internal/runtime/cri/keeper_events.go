@@ -80,7 +80,8 @@ func (s *Service) resync(ctx context.Context) error {
 		delete(gone, st.ID)
 		s.updateSandboxStatus(st)
 	}
-	// Mark the missing sandboxes as stopped before handling their containers, which may have been started.
+	// Mark the missing sandboxes as stopped first, then handle the missing containers, some of which may have been
+	// running.
 	for id := range gone {
 		s.updateSandboxStatus(keeper.SandboxStatus{ID: id})
 	}
@@ -92,9 +93,9 @@ func (s *Service) resync(ctx context.Context) error {
 	return nil
 }
 
-// containerLost handles a container that the keeper (container supervisor) no longer knows. A running container is
-// marked as exited. An unstarted container, lost when the keeper exited while preparing it, is removed so that the
-// caller recreates it.
+// containerLost handles a container that the keeper (container supervisor) no longer knows. If the container was running,
+// it is marked as exited. If it never started, the keeper exited while creating it, and it is removed so that the CRI
+// client creates it again.
 func (s *Service) containerLost(ctx context.Context, c *container) {
 	switch st, _ := s.snapshot(c); st.State {
 	case keeper.Created:

@@ -16,9 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Listeners returns the addresses on which a pod's processes listen, by protocol ("TCP" or "UDP"). It returns nil if they
-// are unknown: the pod has no running sandbox, uses the host's network, or has a runtime handler, which may keep its
-// sockets out of the host's kernel. A protocol is omitted if its tables are unreadable or too long.
+// Listeners returns the addresses on which a pod's processes listen, by protocol ("TCP" or "UDP"). A protocol is omitted
+// if its /proc/net tables are unreadable or too long.
+//
+// Listeners returns nil if the pod has no running sandbox or uses the host network. It also returns nil for a pod with a
+// runtime handler, because the host kernel may not see the sockets of a sandboxed runtime.
 func (s *Service) Listeners(namespace, name string) (found map[string][]netip.AddrPort) {
 	netns := s.podNetNS(namespace, name)
 	if netns == "" {

@@ -23,9 +23,11 @@ import (
 func (s *Service) containerDir(id string) string { return filepath.Join(s.cfg.ContainersDir, id) }
 func (s *Service) rootfs(id string) string       { return filepath.Join(s.containerDir(id), "rootfs") }
 
-// restrictContainerDir denies unprivileged host users access to a container's directory. They could otherwise find it in the
-// mount table and use the container's setuid files and devices on the host. If the pod has a user namespace, the group of
-// that namespace's root may traverse the directory, because the runtime accesses the mount points as that user.
+// restrictContainerDir denies unprivileged host users access to a container's directory. They could otherwise find it in
+// the mount table and use the container's setuid files and devices on the host.
+//
+// For a pod with a user namespace, the runtime accesses the container's directory as the namespace's root user, so that
+// user's group is allowed to traverse it.
 func (s *Service) restrictContainerDir(id string, sb *sandbox) error {
 	dir := s.containerDir(id)
 	gid := hostRoot(spec.IDMappings(namespaceOptions(sb.config()).GetUsernsOptions().GetGids()))
@@ -54,8 +56,8 @@ func (m *containerCreation) mountRootfs(ctx context.Context, imageID string) (st
 	return at, mountAt(mounts, at, m.labels.Mount)
 }
 
-// mountVolume mounts an image read-only alongside the root file system, as the n-th mount of the container. It returns the
-// key of the snapshot and the directory to bind into the container, and sets the image's ID in volume.
+// mountVolume mounts an image volume read-only at volume-<n> in the container's directory. It returns the snapshot's key
+// and the directory to bind into the container. It also sets volume.Image.ImageRef to the image's ID.
 func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runtimeapi.Mount) (key, dir string, err error) {
 	ref := volume.Image.GetImage()
 	img, err := m.s.cfg.Images.Resolve(ctx, ref)
@@ -83,8 +85,8 @@ func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runt
 	return key, dir, nil
 }
 
-// mountAt mounts a snapshot at the given path. If seLinuxLabel is set, all files appear with that label, except on a bind
-// mount, which cannot override the layers' labels.
+// mountAt mounts a snapshot at the given path. A non-empty seLinuxLabel is applied to all files through the context=
+// mount option. Bind mounts ignore that option, so their files keep the labels that they have on disk.
 func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 	if seLinuxLabel != "" {
 		if err := labelLayers(mounts); err != nil {

@@ -18,8 +18,8 @@ type sandbox struct {
 	op     sync.Mutex // held by a stop or removal; locked before Service.mu
 	record sandboxRecord
 	status keeper.SandboxStatus
-	// Once closing is set, no new containers can be created. The creating group counts the creations in progress, so
-	// that stopSandbox can wait for them.
+	// The closing flag prevents new containers. The WaitGroup below tracks CreateContainer calls in progress, so that
+	// stopSandbox can wait for them.
 	closing    bool
 	creating   sync.WaitGroup
 	containers map[string]*container

@@ -64,8 +64,8 @@ func (s *Service) stopSandbox(ctx context.Context, sb *sandbox) error {
 	return nil
 }
 
-// updateExitedStatuses reads the last statuses of a stopped sandbox, so that callers of StopPodSandbox don't see
-// running containers afterwards.
+// updateExitedStatuses fetches and stores the final statuses of a stopped sandbox and its containers, so that no
+// container is still reported as running after StopPodSandbox returns.
 func (s *Service) updateExitedStatuses(ctx context.Context, sb *sandbox) error {
 	for _, c := range s.containersOf(sb) {
 		st, err := s.cfg.Keeper.Container(ctx, c.id)

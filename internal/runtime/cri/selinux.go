@@ -15,10 +15,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
-// seLinuxLabels returns the labels for a new container or sandbox. For a container, the sandbox argument is its
-// sandbox's process label; for a new sandbox, it is empty. A sandbox gets a unique MCS level. Containers inherit unset
-// options from the sandbox, so they have the same level and can share volumes. The labels are empty if SELinux is
-// disabled or has no container policy (package container-selinux).
+// seLinuxLabels returns the labels for a new sandbox or container. They are empty if SELinux is disabled or has no
+// container policy (package container-selinux).
+//
+// For a sandbox, pass "" as the first argument; the sandbox gets a unique MCS level. For a container, pass its sandbox's
+// process label. Unset options are inherited from that label, so a pod's containers have the same level and can share
+// volumes.
 func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLabels, error) {
 	if container, err := sepolicy.ContainerLabel(); container == "" {
 		return spec.SELinuxLabels{}, err

@@ -8,9 +8,11 @@ import (
 	"github.com/opencontainers/selinux/go-selinux"
 )
 
-// labelLayers labels the image layers used by mounts so that all containers can read and execute them. The label of the
-// overlay is not enough: the kernel checks mprotect(2), which every dynamic loader calls, against the layer's file. A
-// layer is labelled at its first use, and again if the host has reset the labels.
+// labelLayers gives image layers an SELinux label that lets all containers read and execute them. A layer is labelled at
+// its first use, and again if the host has reset the labels.
+//
+// Labelling only the overlay mount is not enough. Dynamic loaders call mprotect(2), and for that call SELinux checks the
+// label of the underlying file in the layer.
 func labelLayers(mounts []mount.Mount) error {
 	readOnly := selinux.ROFileLabel() //nolint:staticcheck // the only way to read this label of the policy
 	for _, dir := range layerDirs(mounts) {
@@ -18,7 +20,7 @@ func labelLayers(mounts []mount.Mount) error {
 		if err != nil {
 			return err
 		}
-		// relabel changes the top directory last, so if that has the label, the whole layer does.
+		// Skip a layer that is already labelled. Checking its top directory suffices, because relabel changes it last.
 		if have, _ := selinux.FileLabel(dir); have == readOnly {
 			continue
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
-// SELinuxProblem returns an error that includes the fix if the enforced policy does not let this process start
-// containers. Fedora's policy allows every service to start containers, while Debian's allows only known container
-// engines.
+// SELinuxProblem returns an error if the enforced SELinux policy forbids this process to start containers. The error
+// explains how to fix the policy. Fedora's policy lets every service start containers, while Debian's allows only known
+// container engines.
 func SELinuxProblem() error {
 	if !selinux.GetEnabled() || selinux.EnforceMode() != selinux.Enforcing {
 		return nil
@@ -23,15 +23,16 @@ func SELinuxProblem() error {
 	if err != nil {
 		return fmt.Errorf("its SELinux label is unknown: %w", err)
 	}
-	if allowed, err := sepolicy.MayTransition(own, container); allowed || err != nil { // ignore errors, because the policy may deny the query itself
+	// Report no problem if the check fails: the SELinux policy may simply forbid this process to query permissions.
+	if allowed, err := sepolicy.MayTransition(own, container); allowed || err != nil {
 		return nil
 	}
 	from := labelType(own)
-	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `%s`, as root", from, labelType(container), policyRemedy(from))
+	return fmt.Errorf("SELinux does not let proa (type %s) start containers (type %s). To allow it, run `%s` as root", from, labelType(container), policyRemedy(from))
 }
 
-// policyRemedy returns a shell command that grants the given SELinux type, and the containers that it starts, the
-// permissions that they have in Fedora's policy.
+// policyRemedy returns a shell command that extends the SELinux policy, so that processes of the given type can run
+// containers. The command grants the same permissions as Fedora's policy does.
 func policyRemedy(engine string) string {
 	const (
 		file         = "/var/lib/selinux/proa.cil"   // semodule is confined, and cannot read a file in /run or /etc

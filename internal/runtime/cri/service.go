@@ -112,7 +112,7 @@ func (s *Service) Close() error {
 // idLength is the number of hex digits in an ID.
 const idLength = 64
 
-// newID returns a random ID. IDs must be unique even when the records of earlier ones are lost.
+// newID returns a random sandbox or container ID. Random IDs stay unique even if the saved state is lost.
 func newID() string {
 	var b [idLength / 2]byte
 	rand.Read(b[:])

@@ -146,7 +146,7 @@ func TestFailedSandboxLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestSandboxThatCantBeUndoneIsShown(t *testing.T) {
+func TestSandboxIsListedAfterFailedRollback(t *testing.T) {
 	f := newFixture(t)
 	f.network.fail = errors.New("no addresses left")
 	f.keeper.Fail("RemoveSandbox", errors.New("stuck"))
@@ -190,7 +190,7 @@ func TestFailedContainerLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestContainerThatCantBeUndoneGoesWithItsSandbox(t *testing.T) {
+func TestContainerIsRemovedWithSandboxAfterFailedRollback(t *testing.T) {
 	f := newFixture(t)
 	pod := f.runPod("p")
 	f.keeper.Fail("Create", keeper.ErrUnavailable)
@@ -280,9 +280,9 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// TestEndsSeenByListing checks that a container that ended while nobody watched is told from its status, and one that the
-// keeper lost is not told to run.
-func TestEndsSeenByListing(t *testing.T) {
+// TestRelistDetectsExits checks that an exit during a service restart shows in the container's status, and that a
+// container that the keeper has lost is not reported as running.
+func TestRelistDetectsExits(t *testing.T) {
 	f := newFixture(t)
 	pod := f.runPod("p")
 	a, b := f.runContainer(pod, "a", "sleep"), f.runContainer(pod, "b", "sleep")
@@ -343,7 +343,7 @@ func TestOOMKillIsReported(t *testing.T) {
 	}
 }
 
-func TestSlowSubscriberIsCutOff(t *testing.T) {
+func TestSlowSubscriberIsDropped(t *testing.T) {
 	var b broadcaster
 	slow, quick := b.subscribe(), b.subscribe()
 	for i := range eventBacklog + 1 {
@@ -447,7 +447,7 @@ func TestUsageRate(t *testing.T) {
 	}
 }
 
-func TestFindTakesTheBeginningOfAnID(t *testing.T) {
+func TestLookupAcceptsAnIDPrefix(t *testing.T) {
 	a, b := 1, 2
 	m := map[string]*int{"abc1": &a, "abc2": &b, "ab": &a}
 	for id, want := range map[string]*int{"abc1": &a, "abc": nil, "ab": &a, "abc2": &b, "": nil, "x": nil} {

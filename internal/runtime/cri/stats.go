@@ -137,7 +137,7 @@ func (s *Service) diskUsage(ctx context.Context, c *container) diskSample {
 	usage, err := s.cfg.Images.Usage(ctx, c.id)
 	if err != nil {
 		s.cfg.Log.Debug("Failed to measure a writable layer", "container", c.id, "err", err)
-		usage = last.usage // the container's removal may be in progress
+		usage = last.usage // keep the previous value; measuring can fail while the container is being removed
 	}
 	last = diskSample{at: time.Now(), usage: usage}
 	s.mu.Lock()

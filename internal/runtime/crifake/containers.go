@@ -361,7 +361,7 @@ func (r *Runtime) UpdateContainerResources(ctx context.Context, req *runtimeapi.
 		if c.config.Linux.Resources == nil {
 			c.config.Linux.Resources = &runtimeapi.LinuxContainerResources{}
 		}
-		proto.Merge(c.config.Linux.Resources, req.Linux) // zero leaves a limit as it is
+		proto.Merge(c.config.Linux.Resources, req.Linux) // limits that are zero in the request stay unchanged
 		return &runtimeapi.UpdateContainerResourcesResponse{}, nil
 	})
 }

@@ -28,11 +28,12 @@ type Program struct {
 	TermCode  int32 // exit code after SIGTERM
 	// Stdout and Stderr are lines written to the log file at the start.
 	Stdout, Stderr []string
-	// Message is written to the termination message file (the mount of a host
-	// file at TerminationPath) when the container ends by itself.
+	// Message is written to the termination message file, mounted at TerminationPath, when the container exits on its
+	// own.
 	Message         string
 	TerminationPath string // default /dev/termination-log
-	// Exec handles ExecSync, and streaming exec unless Stream is set; nil succeeds with no output.
+	// Exec handles ExecSync calls. It also handles streaming execs if Stream is nil. If Exec is nil, commands succeed
+	// with no output.
 	Exec func(ctx context.Context, cmd []string) ExecResult
 	// Stream serves a streaming exec (cmd != nil) or attach (cmd nil).
 	Stream func(ctx context.Context, cmd []string, in io.Reader, out, err io.Writer) (code int)
@@ -54,8 +55,8 @@ type Stats struct {
 	CPUNanos, WorkingSetBytes, RSSBytes, DiskBytes, Inodes uint64
 }
 
-// Script sets the programs for a container name or an image. Each start uses the next program, and the last one
-// repeats. Script resets the start count.
+// Script sets the simulated behavior of containers with the given name or image. The first start after this call uses
+// programs[0], the second uses programs[1], and so on. The last Program is reused for all further starts.
 func (r *Runtime) Script(nameOrImage string, programs ...Program) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

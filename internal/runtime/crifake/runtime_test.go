@@ -100,7 +100,7 @@ func (f *fixture) await(kind runtimeapi.ContainerEventType, id string) *runtimea
 	}
 }
 
-func TestScriptedExitComesWithTheClock(t *testing.T) {
+func TestScriptedExitFollowsTheFakeClock(t *testing.T) {
 	f := newFixture(t)
 	f.Script("app", Program{ExitAfter: 3 * time.Second, ExitCode: 7}, Program{})
 	id := f.create("app", 0)
@@ -186,7 +186,7 @@ func TestStartErrorIsAnExitOf128(t *testing.T) {
 	}
 }
 
-func TestRemovedSandboxTakesAllWithIt(t *testing.T) {
+func TestRemovingASandboxRemovesItsContainers(t *testing.T) {
 	f := newFixture(t)
 	id := f.create("app", 0)
 	if err := f.start(id); err != nil {

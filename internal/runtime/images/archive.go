@@ -15,7 +15,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// notFoundText returns the digest in an error about a missing blob.
+// notFoundText extracts the missing blob's digest from the text of a "not found" error.
 func notFoundText(err error) string {
 	text := strings.TrimSuffix(err.Error(), ": not found")
 	if at := strings.LastIndex(text, "sha256:"); at >= 0 {

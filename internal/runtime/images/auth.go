@@ -47,9 +47,9 @@ func authFromCRI(a *runtimeapi.AuthConfig) (*Auth, error) {
 	return nil, nil
 }
 
-// forEndpoint returns a credentials callback for containerd's authorizer, where an empty user means that secret is an
-// identity token. The authorizer calls it for every host that responds with 401, including redirect targets, so it
-// returns credentials only for the endpoint's own host.
+// forEndpoint returns a credentials callback for containerd's authorizer. The callback returns credentials only for the
+// endpoint's host, because the authorizer also calls it for redirect targets that respond with 401. An identity token is
+// returned as the secret, with an empty user name.
 func (a Auth) forEndpoint(e endpoint) func(host string) (user, secret string, err error) {
 	return func(host string) (string, string, error) {
 		switch {

@@ -127,9 +127,9 @@ func (s *Store) unpackDir() string {
 	return s.config.Root
 }
 
-// keepsBlobs reports whether imported images keep their compressed layers. Store.repair unpacks those again if the
-// shared layer cache is lost or the store moves to another host. The risk exists with any cache that the store links
-// to, even one that is no longer selected, because new images can reuse its layers.
+// keepsBlobs reports whether imported images keep their compressed layers as a backup. Store.repair unpacks the backup if
+// the shared layer cache is lost or the store moves to another host. The backup is needed even if the store links only to
+// a previously configured cache, because new images can reuse layers from there.
 func (s *Store) keepsBlobs() bool {
 	return s.config.Cache.Selected != layercache.Off && s.holders.hasCache() && !layercache.InMemory(s.config.Root)
 }
@@ -153,11 +153,12 @@ func (s *Store) maintainCache(ctx context.Context) {
 	}
 }
 
-// lowerDirs returns the layer directories for an overlay mount. It normally returns paths in the store, even for cached
-// layers, because a common prefix lets 128 layers fit in the mount options.
+// lowerDirs returns the layer directories for an overlay mount. For layers in the shared cache, it normally returns the
+// store's symlinks to them. All paths then have a common prefix that can be omitted, which lets 128 layers fit within the
+// size limit of mount options.
 //
-// An idmapped mount maps only the common parent directory of its layers, and symbolic links would point outside that
-// directory. So the layers must be either all in one cache or all in the store.
+// For an idmapped mount, lowerDirs returns real directories instead of symlinks, because only the layers' common parent
+// directory is mapped. Unless all layers are in the same layer cache, it first copies them into the store.
 func (s *Store) lowerDirs(ctx context.Context, layers []snapshot, opts RootFSOptions) (dirs []string, err error) {
 	mapped := mappingOptions(opts) != nil
 	if mapped || len(layers) == 1 {

@@ -291,7 +291,7 @@ func TestLosingTheCacheLosesOnlyImagesThatCanBePulled(t *testing.T) {
 	}
 }
 
-func TestAStoreTakesItsLayersAlong(t *testing.T) {
+func TestLayersSurviveCacheSettingChanges(t *testing.T) {
 	first, second, reg := newHost(t), newHost(t), newFakeRegistry(t, build(t, tricky(false)))
 	s := first.store()
 	img := pull(t, s, reg.ref())

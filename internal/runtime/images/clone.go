@@ -30,7 +30,8 @@ var databases = []string{"snapshots/metadata.db", "meta.db"}
 // Clone copies all images, but no containers, from one store directory to another. The destination must be missing or
 // empty. The source is only read, and may be open in another process. A missing source counts as empty.
 //
-// Layers in a cache are shared, and others are copied. Unrelated files in the source directory are left out.
+// Layers that are in the shared layer cache are linked rather than copied. Files in the source directory that do not
+// belong to the store are skipped.
 func Clone(ctx context.Context, from, to string) error {
 	if _, err := os.Stat(filepath.Join(from, "meta.db")); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -106,8 +107,8 @@ func (c *cloner) attempt(ctx context.Context) (changed bool, err error) {
 	return false, err
 }
 
-// committedSince reports whether the bbolt file at path has had a commit since content was read from it. Comparing the
-// two meta pages suffices: a commit writes one of them last, and before that changes only free pages.
+// committedSince reports whether the bbolt file at path has had a commit since the given copy was read. It compares only
+// the two meta pages: a commit writes its data to free pages, and takes effect when it updates a meta page.
 func committedSince(path string, content []byte) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -148,7 +149,7 @@ func (c *cloner) copyBlobs() error {
 }
 
 // copyBlob hard-links a blob, or copies it if that fails. If the destination is on tmpfs, a large blob is symlinked
-// instead of copied, to save memory. A symlink suffices, because the blob is read only if the layer cache is deleted.
+// instead, to save memory. A symlink suffices, because such a blob is just a backup for the shared layer cache.
 func (c *cloner) copyBlob(from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err != nil {

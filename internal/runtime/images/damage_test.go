@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-// TestDamagedStoreIsEmptied checks that a damaged store becomes an empty one, and containers keep the layers that they run on.
-func TestDamagedStoreIsEmptied(t *testing.T) {
+// TestCorruptStoreIsEmptied checks that a corrupt store is reset, and that running containers keep their layers.
+func TestCorruptStoreIsEmptied(t *testing.T) {
 	b := build(t, imagetest.Image{Layers: []imagetest.Layer{{{Path: "a", Body: []byte("lower")}}, {{Path: "b", Body: []byte("upper")}}}})
 	archive := ociArchive(t, b, "app:1")
 	emptied := func(path string) error { return os.Truncate(path, 0) }
@@ -92,8 +92,8 @@ func overwrite(path string) error {
 	return os.WriteFile(path, data, 0o600)
 }
 
-// TestDamagedArchives checks that whatever byte of an archive is damaged, the archive is to blame and no registry.
-func TestDamagedArchives(t *testing.T) {
+// TestCorruptArchives checks that a corrupt byte anywhere in an archive is reported as an archive error, not a registry error.
+func TestCorruptArchives(t *testing.T) {
 	b := build(t, tricky(false))
 	random := rand.New(rand.NewPCG(1, 2))
 	s := open(t)

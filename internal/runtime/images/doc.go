@@ -14,10 +14,12 @@
 //	followed.json     tags that Follow has taken from another store
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
-// The content store, the metadata with its garbage collection, the snapshotter and the registry client are containerd's
-// packages. Two things differ from containerd to keep container starts fast: the writable layer is a plain directory (0.1
-// ms; a snapshot takes at least two disk flushes), and an image that is removed while containers use it is retained under
-// an internal name until the last such container is removed.
+// The package uses containerd's content store, metadata database (with its garbage collector), snapshotter and registry
+// client.
+//
+// To start containers faster than containerd, a writable layer is a plain directory rather than a snapshot. Creating a
+// directory takes 0.1 ms, while a snapshot needs at least two disk flushes. An image that is removed while in use is
+// retained under an internal name until its last container is removed.
 //
 //	          Pull, Import                    Remove
 //	(nothing) ────────────▶ named ──────────────────────▶ (garbage collected)
@@ -28,8 +30,11 @@
 // An image becomes visible when one transaction writes its names. Until then a lease protects its content. Leases do not
 // outlive the process, so content left by a killed process is garbage collected after the next Open.
 //
-// A layer is downloaded into an unnamed file, in ranges if it is large, and extracted from there as it arrives. Layers are
-// extracted concurrently, and committed from the bottom up once both their digests are verified and their files are
-// flushed. A layer that another store has put into the host's cache is not extracted again, but this store must prove that
-// it may access the layer (see proof.go). Compressed layers are kept only to restore imported images without that cache.
+// Each layer is downloaded to a temporary file, with range requests if it is large, and extracted as it arrives. Layers
+// are extracted concurrently and committed from the bottom up. Before a commit, the layer's digest and diff ID are
+// verified and its files are flushed to disk.
+//
+// The image stores on a host share a cache of extracted layers. To reuse a cached layer, a store must show that it is
+// authorized to read the layer (see proof.go). Only imported images keep their compressed layers, as a backup in case the
+// cache is lost.
 package images

@@ -49,7 +49,7 @@ type download struct {
 	ctx    context.Context        // cancels the download and its readers
 	cancel context.CancelCauseFunc
 	tasks  sync.WaitGroup
-	err    error // verification result; also set if the download fails
+	err    error // error from downloading or verifying the blob
 }
 
 // open implements layerSource.

@@ -28,8 +28,8 @@ var (
 	ErrUnsupported  = errors.New("unsupported image")
 )
 
-// Error is a failed operation on an image. Callers check Kind, which is one of the errors above. Hint tells the user
-// more about the cause or what to do.
+// Error describes a failed image operation. Kind is a sentinel error, such as ErrNotFound, for callers to check. Hint
+// gives the user details or a remedy.
 type Error struct {
 	Op   string // "pull", "import", …
 	Ref  string

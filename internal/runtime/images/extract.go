@@ -19,7 +19,7 @@ import (
 )
 
 // errNeedsParent stops the extraction of a layer whose result depends on the layers below it.
-var errNeedsParent = errors.New("the layer has an implicit parent directory")
+var errNeedsParent = errors.New("the layer contains a file but not its parent directory")
 
 // extraction unpacks a layer into its directory with containerd's archive package. It mounts nothing, so a killed process
 // leaves no mounts.
@@ -41,9 +41,9 @@ func newExtraction(dir string, lowest bool, parents []string) extraction {
 	return extraction{dir, []archive.ApplyOpt{whiteouts, archive.WithParents(parents)}}
 }
 
-// requireExplicitParents returns a filter that fails with errNeedsParent at an entry whose directory does not exist yet.
-// Such a directory inherits its owner, mode and xattrs from the layers below. No other entry depends on lower layers:
-// whiteouts become files that overlayfs interprets, and links resolve within the layer.
+// requireExplicitParents returns a tar filter that fails with errNeedsParent if an entry's parent directory has not been
+// extracted. Such a directory must inherit its owner, mode and xattrs from the lower layers. All other entries, including
+// whiteouts and links, can be extracted without the lower layers.
 func requireExplicitParents(root string) archive.Filter {
 	known := "" // the directory of the previous entry, if that was a regular file
 	return func(header *tar.Header) (bool, error) {

@@ -419,8 +419,8 @@ func testDiskFull(t *testing.T, dir string, cache layercache.Setting) {
 	}
 }
 
-// TestCloseEndsAll checks that Close waits for all that the store started.
-func TestCloseEndsAll(t *testing.T) {
+// TestCloseStopsAllGoroutines checks that Close waits for every goroutine that the store started.
+func TestCloseStopsAllGoroutines(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	s, err := images.Open(t.Context(), images.Config{Root: t.TempDir()})
 	if err != nil {

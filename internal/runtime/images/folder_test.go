@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-func TestImportFolder(t *testing.T) {
+func TestImportDir(t *testing.T) {
 	s, dir := open(t), filepath.Join(t.TempDir(), "archives")
 	imported := func() (names []string, err error) {
 		err = s.ImportDir(t.Context(), dir, func(name string) { names = append(names, name) })

@@ -21,14 +21,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// followLock is the lock key that serializes Follow. Follow replicates the pinned images of another store on the same host
-// (the leader), because those images may not exist in any registry. Images pulled by pods are not replicated, because they
-// may require credentials.
-
+// followLock is the lock key that serializes calls to Store.Follow.
 const followLock = "follow"
 
-// offer describes a pinned image that a store (the leader) lets other stores on the host replicate, including the location
-// of its files.
+// offer describes a pinned image and the location of its files, so that other image stores on the host can copy it.
 type offer struct {
 	Image
 	Target ocispec.Descriptor `json:"target"`
@@ -91,8 +87,12 @@ func (s *Store) leadersOffers(ctx context.Context) (offers []offer, err error) {
 	return offers, err
 }
 
-// Follow replicates the changes made to the pinned images of another store (Config.Leader) since the last call. A tag that
-// was reassigned locally is kept until the leader changes that tag. Without a leader, Follow does nothing.
+// Follow replicates pinned images from another store on this host (Config.Leader), applying the changes since the last
+// call. A tag that was reassigned locally is kept until the leader changes that tag. Without a leader, Follow does
+// nothing.
+//
+// Pinned images are replicated because they may not exist in any registry. Images that pods have pulled are excluded,
+// because they may require credentials.
 func (s *Store) Follow(ctx context.Context) error {
 	if s.config.Leader == "" {
 		return nil

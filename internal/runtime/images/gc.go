@@ -120,9 +120,8 @@ func (s *Store) recover(ctx context.Context) error {
 	return s.recoverContainers(ctx)
 }
 
-// forceFullGC makes the next collection compare the directories of layers and blobs with the metadata: a process that
-// is killed between two steps leaves directories without metadata. containerd runs this check only after a removal, so
-// forceFullGC creates and removes a dummy snapshot.
+// forceFullGC makes the next garbage collection delete orphaned layer and blob directories, which a killed process can
+// leave behind. containerd looks for orphans only after a removal, so forceFullGC creates and removes a dummy snapshot.
 func (s *Store) forceFullGC(ctx context.Context) error {
 	key := fmt.Sprintf("recover-%d", time.Now().UnixNano())
 	if _, err := s.layers.Prepare(ctx, key, ""); err != nil {
@@ -151,7 +150,8 @@ func (s *Store) endLease(lease string, abort func(context.Context), failure erro
 	if failure != nil {
 		if errors.Is(failure, ErrDiskFull) {
 			os.Remove(s.reservePath())
-			// Recreate the ballast file afterwards. A failure is retried at the next Open or full disk.
+			// After the cleanup, recreate the ballast file that reserves disk space. If that fails, it is retried the
+			// next time the store is opened or the disk fills up.
 			defer func() { _ = s.reserveSpace() }()
 			_ = s.PruneCache(ctx) // runGC below reports cache errors
 		}

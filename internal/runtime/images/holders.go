@@ -39,7 +39,7 @@ func (h *holders) in(cache *layercache.Cache) (*layercache.User, error) {
 	return user, err
 }
 
-// hasCache reports whether the store has selected a cache, or linked to one, since it was opened.
+// hasCache reports whether the store has used a shared layer cache since it was opened, for new or existing layers.
 func (h *holders) hasCache() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -89,8 +89,8 @@ func (h *holders) each(fn func(*layercache.Cache, *layercache.User) error) error
 	return err
 }
 
-// sync takes a reference to every cached layer that the store links to, releases all other references, and enforces the
-// cache limits.
+// sync updates the store's references in each shared layer cache to match the layers that the store uses now. It also
+// enforces each cache's limits.
 func (h *holders) sync(ctx context.Context) error {
 	return h.each(func(cache *layercache.Cache, user *layercache.User) error {
 		return user.Sync(ctx, func() (names []string, err error) {

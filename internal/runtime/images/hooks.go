@@ -11,8 +11,8 @@ import (
 type Hooks struct {
 	// Added is called with the names that a pull or an import has given an image. It must not block or call the store.
 	Added func(names []string)
-	// Untag removes the given image names from the registry on this node, and reports whether the registry had any of
-	// them. It is called by Store.Untag, but not for the node's garbage collection.
+	// Untag removes the given image names from the built-in registry on this node, and reports whether any existed.
+	// Store.Untag calls this hook; image garbage collection does not.
 	Untag func(names []string) (found bool, err error)
 	// ClusterRegistry returns a transport if host is the cluster's built-in registry, and nil otherwise.
 	ClusterRegistry func(ctx context.Context, host string) http.RoundTripper
@@ -36,8 +36,8 @@ func (s *Store) openRemote(ctx context.Context, named reference.Named, auth *Aut
 	return r, nil
 }
 
-// transportFor returns the endpoint's custom transport, if any, for requests to the endpoint itself. Otherwise it
-// returns pool.
+// transportFor selects the transport for a request. Requests to the registry endpoint itself use the endpoint's custom
+// transport, if it has one. All other requests use the given connection pool.
 func (t *transport) transportFor(own bool, pool http.RoundTripper) http.RoundTripper {
 	if own && t.endpoint.via != nil {
 		return t.endpoint.via

@@ -29,9 +29,8 @@ var (
 	_ Manager = (*Client)(nil)
 )
 
-// importHeader is the header that carries the importRequest in the store's HTTP API. The API is served on a dedicated
-// Unix socket and by the node's HTTPS server. It offers features that the CRI lacks: imports, platform selection,
-// progress and untagging.
+// The store's HTTP API offers features that the CRI lacks: imports, platform selection, progress and untagging. It is
+// served on a dedicated Unix socket and by the node's HTTPS server.
 //
 //	GET    /images            → [Image]
 //	DELETE /images?ref=       → [removed names]
@@ -40,7 +39,9 @@ var (
 //	GET    /offers            → [offer], for followers
 //	POST   /follow            calls Store.Follow
 //
-// Messages form a stream of JSON values: progress updates, followed by the images or an error.
+// /pull and /import respond with a stream of JSON messages: progress updates, followed by the images or an error.
+
+// importHeader is the HTTP header that carries the importRequest of a POST to /import.
 const importHeader = "Proa-Import"
 
 type pullRequest struct {

@@ -95,7 +95,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-func TestImportLayoutFolder(t *testing.T) {
+func TestImportLayoutDirectory(t *testing.T) {
 	s := open(t)
 	dir := t.TempDir()
 	b := build(t, tricky(false))

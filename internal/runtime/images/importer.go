@@ -230,8 +230,8 @@ func samePlatformSet(all []archivedImage) bool {
 	return true
 }
 
-// fullNames normalizes the names in an archive. Some tools write only a tag, which is
-// skipped.
+// fullNames normalizes the image names in an archive. It skips bare tags such as "latest", which some tools write in
+// place of a name.
 func fullNames(names []string) ([]string, error) {
 	var out []string
 	for _, n := range names {

@@ -28,8 +28,8 @@ func (i Image) clone() Image {
 	return i
 }
 
-// imageIndex caches all records, because each start of a container reads them. Only this
-// process writes records; it invalidates the index after each write.
+// imageIndex caches the image metadata records in memory, because every container start reads them. The cache cannot go
+// stale: this process is the only writer, and invalidates it after each write.
 type imageIndex struct {
 	mu      sync.Mutex
 	current *indexed
@@ -85,7 +85,8 @@ func group(records []cimages.Image) []Image {
 		}
 		switch {
 		case r.Name == img.ID:
-			// Prefer the record named after the image ID. The others may have been written before the image was pinned.
+			// Take Created and Pinned from the metadata record that is named after the image ID. The records for tags and
+			// digests may predate the pinning of the image.
 			img.Created, img.Pinned = r.CreatedAt, fromRecord(r).Pinned
 		case strings.Contains(r.Name, "@"):
 			img.Digests = append(img.Digests, r.Name)

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// inheritedFile exists in stores cloned from a cluster template. It maps the address of each template's registry to the
-// digests that the registry held at clone time.
+// inheritedFile lists the images that a cluster got from the template it was cloned from. The file maps the address of a
+// template's built-in registry to the digests in that registry at clone time.
 const inheritedFile = "inherited.json"
 
 func readInherited(root string) (map[string][]string, error) {
@@ -21,9 +21,9 @@ func readInherited(root string) (map[string][]string, error) {
 	return digests, err
 }
 
-// Inherit lets a cloned store serve the images of the source cluster's built-in registry. It records that registry's
-// address and blob digests in the clone. Pods then get those images from the store regardless of pull policy, without
-// contacting the registry. Registries that the source itself inherited are recorded too.
+// Inherit records, in a cloned store, the address and blob digests of the source cluster's built-in registry. Pods in the
+// clone then get that registry's images from the local store, regardless of pull policy. If the source is itself a clone,
+// its records are carried over.
 func Inherit(from, to, address string, blobs []string) error {
 	digests, err := readInherited(from)
 	if err != nil || len(digests)+len(blobs) == 0 {
@@ -39,8 +39,9 @@ func Inherit(from, to, address string, blobs []string) error {
 	return atomicfile.Write(filepath.Join(to, inheritedFile), data, 0o600)
 }
 
-// pullForPod is like Pull but does not contact the registry for images that came with a cloned cluster (see Inherit).
-// Skipping authentication is safe, because pods need no credentials for a cluster's registry.
+// pullForPod is like Pull, but skips the registry for images that were copied in when this cluster was cloned (see
+// Inherit). This bypasses no access check: those images come from a built-in registry, for which pods need no
+// credentials.
 func (s *Store) pullForPod(ctx context.Context, ref string, opts PullOptions) (Image, error) {
 	inherited, err := readInherited(s.Root())
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 
 // These are the entries of a snapshot directory.
 const (
-	filesEntry  = "fs"     // the files of the layer, or a link to cachedEntry
-	cachedEntry = "cached" // a link into a cache, which keeps the layer as long as the link exists
+	filesEntry  = "fs"     // directory with the layer's files, or a symlink to the "cached" entry
+	cachedEntry = "cached" // symlink to the layer in the shared cache; protects it from deletion
 	stagedEntry = "new"    // staging directory, renamed to filesEntry when complete
 )
 
@@ -36,7 +36,7 @@ func (d snapshotDir) hasOwnFiles() bool {
 	return err == nil && info.IsDir()
 }
 
-// link points cachedEntry to target.
+// link creates or replaces the snapshot's symlink into the shared layer cache.
 func (d snapshotDir) link(target string) error {
 	if current, _ := os.Readlink(d.cached()); current == target {
 		return nil
@@ -102,8 +102,8 @@ func copyLayer(from, to string) error {
 	}))
 }
 
-// linkedLayers returns the names of the layers that the store in root links to, by the directory of their cache. It
-// includes the snapshots that quarantineCorrupt has moved.
+// linkedLayers returns the names of the cached layers that an image store has symlinks to, grouped by cache directory. It
+// includes symlinks in snapshots that were quarantined after metadata corruption.
 func linkedLayers(root string) (map[string][]string, error) {
 	moved, err := subdirs(filepath.Join(root, setAsideDir))
 	if err != nil {

@@ -34,8 +34,8 @@ func (s *Store) repair(ctx context.Context) error {
 		return err
 	}
 	records = slices.DeleteFunc(records, func(r cimages.Image) bool { return strings.HasPrefix(r.Name, retainedPrefix) })
-	// Try every record before removing any image: each name can have a different manifest, and restoring one image can
-	// restore layers that it shares with another.
+	// Try to restore every image name before removing any image. Each name can have a different manifest, and restoring
+	// one image can bring back layers that another image needs.
 	var failed []error
 	keep := map[string]bool{}
 	for _, r := range records {

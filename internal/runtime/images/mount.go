@@ -45,9 +45,9 @@ func formatMappings(mappings []IDMapping) string {
 	return strings.Join(out, ",")
 }
 
-// overlayOptions disables the inode index, which ties an upper directory to its lower layers by file handles and would
-// reject layers shared by several containers. In a user namespace, where trusted.* xattrs cannot be set, opaque
-// directories are marked with user.* xattrs.
+// overlayOptions returns the overlayfs mount options for this host. It sets index=off, because the inode index ties an
+// upper directory to its lower layers and would reject layers shared by several containers. In a user namespace, it adds
+// userxattr, because the trusted.* xattrs that mark opaque directories cannot be set there.
 var overlayOptions = sync.OnceValue(func() (options []string) {
 	if _, err := os.Stat("/sys/module/overlay/parameters/index"); err == nil {
 		options = append(options, "index=off")

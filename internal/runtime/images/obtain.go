@@ -15,7 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// obtain fills the layer's snapshot with verified, flushed files and returns the labels for the snapshot.
+// obtain fills the layer's snapshot by extracting, copying or linking its files, and returns the snapshot's labels. On
+// success, the files are verified and flushed to disk.
 func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error) {
 	defer l.idle()
 	s := l.store
@@ -40,7 +41,9 @@ func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error
 
 // obtainOwn extracts the layer into the store.
 func (l *layer) obtainOwn(ctx context.Context) error {
-	dir, err := os.Open(string(l.dir)) // open before writing, or syncfs could miss a write error that another flush has reported
+	// Open the directory before extracting: syncfs reliably reports only the write errors that occur after its file
+	// descriptor was opened.
+	dir, err := os.Open(string(l.dir))
 	if err != nil {
 		return err
 	}
@@ -102,7 +105,8 @@ func (l *layer) publish(ctx context.Context) (layercache.Layer, error) {
 		return layercache.Layer{}, err
 	}
 	l.idle()
-	// Publish even if ctx is cancelled: the blob is already released, so a retry can resume only from the cache.
+	// Add the extracted layer to the cache even if ctx is cancelled. The downloaded blob is already gone, so a retry
+	// would otherwise have to start over.
 	files, err := work.Publish(context.WithoutCancel(ctx), l.chainID, l.parent)
 	if err == nil {
 		record()
@@ -110,7 +114,8 @@ func (l *layer) publish(ctx context.Context) (layercache.Layer, error) {
 	return files, err
 }
 
-// proveAccess returns an error unless the store may use the cached files of the layer (see proof.go).
+// proveAccess checks that this store is authorized to reuse a layer from the host's shared cache, which may hold other
+// stores' private images. See proof.go for the rules.
 func (l *layer) proveAccess(ctx context.Context) error {
 	recorded := func(origin string) string { return l.store.cache.Proof(l.chainID, origin) }
 	if p, ok := l.layers.(prover); ok && p.prove(ctx, l.desc, recorded) {
@@ -130,8 +135,8 @@ func (l *layer) proveAccess(ctx context.Context) error {
 	return err
 }
 
-// consume passes the layer's blob to the verify callback, then releases the blob so that a later flush does not write
-// it to disk. The returned function records the blob's origin in the cache.
+// consume opens the layer's blob, passes it to the callback, and discards it, so that a later syncfs does not write the
+// temporary file to disk. The returned function saves, in the layer cache, where the blob was downloaded from.
 func (l *layer) consume(ctx context.Context, verify func(layerBlob) error) (record func(), err error) {
 	blob, err := l.layers.open(ctx, l.desc)
 	if err != nil {
@@ -140,14 +145,14 @@ func (l *layer) consume(ctx context.Context, verify func(layerBlob) error) (reco
 	err = verify(blob)
 	defer blob.release(err == nil)
 	var origin, proof string
-	// Record no access proof for an uncompressed layer: the proof hashes the blob's last bytes, and a tar file always
-	// ends in zeros.
+	// Compute the digest of the blob's last bytes, which later pulls must match to reuse the cached layer. Skip
+	// uncompressed layers: a tar file always ends in zeros, so anyone could guess those bytes.
 	if p, ok := blob.(provable); ok && err == nil && l.desc.Digest != l.diffID {
 		origin, proof = p.proof()
 	}
 	return func() {
 		if origin != "" {
-			// Ignore errors: without the access proof, a later pull just downloads the layer again.
+			// Ignore errors: at worst, a later pull downloads the layer again to show that it is authorized to use it.
 			_ = l.store.cache.AddProof(l.chainID, origin, proof)
 		}
 	}, err

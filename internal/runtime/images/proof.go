@@ -9,27 +9,28 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// A manifest does not prove access to a cached layer: anyone can write a manifest with the digests of a private image and
-// run a registry that confirms them. A store may therefore use a cached layer only if one of these conditions holds:
+// The shared layer cache may hold layers of private images. Knowing a layer's digest must not grant access to it, because
+// anyone can list that digest in a manifest on their own registry. A store may therefore use a cached layer only if one
+// of these conditions holds:
 //
 //   - The store has the whole blob, and the blob matches the layer's diff ID.
-//   - A repository that served the blob before returns the same final bytes when asked with this pull's credentials.
-//     Those bytes contain the compressed stream's checksum, so another server at the same address cannot guess them.
+//   - The pull can fetch the blob's last bytes, with its own credentials, from a repository that the cached layer came
+//     from. Those bytes contain the compressed stream's checksum, so an impostor at that address cannot guess them.
 
-// tailSize is the number of trailing blob bytes that are compared to prove access.
+// tailSize is how many bytes a pull fetches from the end of a blob to show that it may read an already cached layer.
 const tailSize = 64
 
-// prover is a layerSource that can prove access to a layer without downloading it.
+// prover is a layerSource that can check whether a pull is authorized to read a layer, without a full download.
 type prover interface {
-	// prove reports whether this pull may access the layer. It fetches the blob's last bytes from a repository that
-	// served the blob before, and compares their digest with the one recorded for that repository.
+	// prove reports whether this pull is authorized to reuse a cached layer. It fetches the blob's last bytes from a
+	// repository that the layer was once downloaded from. Their digest must match the digest saved at that download.
 	prove(ctx context.Context, desc ocispec.Descriptor, recorded func(origin string) string) bool
 }
 
-// provable is an optional interface of a verified layerBlob. It reports where the blob was downloaded from, and the
-// value with which other stores can later prove their access to the layer.
+// provable is an optional interface of a verified layerBlob. It supplies the data for checking whether later pulls are
+// authorized to reuse the cached layer.
 type provable interface {
-	// proof returns the blob's origin and the digest of its tail. origin is "" if it is unknown.
+	// proof returns where the blob was downloaded from ("" if unknown) and the digest of its last tailSize bytes.
 	proof() (origin, proof string)
 }
 

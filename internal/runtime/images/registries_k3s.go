@@ -62,7 +62,8 @@ func k3sHost(key string) string {
 	return host
 }
 
-// withScheme adds k3s's default scheme to an endpoint: https, except on loopback with a port other than 443.
+// withScheme adds a scheme to an address that has none. Like k3s, it uses http for a loopback address with an explicit
+// port other than 443, and https otherwise.
 func withScheme(address string) string {
 	if strings.Contains(address, "://") {
 		return address

@@ -118,8 +118,9 @@ func (s *source) explain(err error) *causeError {
 	return &causeError{f, fmt.Errorf("asked %s://%s: %w", e.Scheme, e.Host, err)}
 }
 
-// mostRelevant combines the failures of all endpoints. It reports the last endpoint that responded as the main cause. If
-// none responded, it reports the first: the last is the upstream registry, which an air-gapped host can never reach.
+// mostRelevant combines the errors of all endpoints (mirrors first, then the upstream registry). The main cause is the
+// error of the last endpoint that responded. If none responded, it is the first endpoint's error, because an unreachable
+// upstream registry is normal on an air-gapped host.
 func mostRelevant(failures []*causeError) error {
 	if len(failures) == 0 {
 		return &causeError{pullerror.Failure{Class: pullerror.BadSettings}, errors.New("no endpoint may resolve tags: all mirrors have digestsOnly")}

@@ -103,7 +103,7 @@ func (r *interruptedPulls) save(s *Store, key string, partial *partialPull) {
 	})
 }
 
-// expire forgets a kept pull. It returns false if the pull has been resumed.
+// expire drops an interrupted pull that was saved for resuming. It returns false if the pull has already been resumed.
 func (r *interruptedPulls) expire(key string, kept *keptPull) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

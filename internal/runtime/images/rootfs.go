@@ -24,7 +24,7 @@ import (
 //	work      work directory of the overlay mount
 //	volume-*  a volume of the container, on the file system of this directory
 //
-// The directory is created under a dot-prefixed name and renamed when it is complete.
+// A container's directory is created under a temporary name (newPrefix) and renamed when it is complete.
 const (
 	imageFile    = "image"
 	volumePrefix = "volume-"
@@ -132,8 +132,8 @@ func (s *Store) createContainerDir(key, imageID string, dirs []string, opts Root
 func (s *Store) createDir(key, imageID string, fill func(dir string) error) (err error) {
 	dir := s.containerDir(key)
 	if _, err := os.Stat(dir); err == nil {
-		// The incompat marker makes overlayfs reject a second volatile mount of the directory. It is safe to remove
-		// after a clean unmount.
+		// The directory is being reused. Remove the "incompat" marker that an overlay mount with the volatile option
+		// leaves behind, because it blocks a second mount. This is safe after a clean unmount.
 		return os.RemoveAll(filepath.Join(dir, "work", "work", "incompat"))
 	}
 	tmp := s.containerDir(newPrefix + key)
@@ -216,8 +216,8 @@ func (s *Store) RootFSUsage(ctx context.Context, key string) (Usage, error) {
 	return s.measure(ctx, filepath.Join(s.containerDir(key), "fs"))
 }
 
-// measure returns the usage of a tree that containers write to. It fails only if ctx is cancelled: a
-// container must not be able to hide its usage by making a part of the tree unreadable.
+// measure returns the disk usage of a directory tree that containers write to. It skips unreadable parts instead of
+// failing, so that a container cannot hide its usage by causing an error. It fails only if ctx is cancelled.
 func (s *Store) measure(ctx context.Context, dir string) (Usage, error) {
 	used, err := tree.Measure(ctx, dir)
 	if ctx.Err() != nil {
@@ -244,8 +244,8 @@ func (s *Store) RootFSKeys(context.Context) ([]string, error) {
 	return keys, nil
 }
 
-// recoverContainers counts the users of each image, and deletes directories that an earlier process was creating or
-// deleting.
+// recoverContainers rebuilds the per-image container counts at startup. It also deletes container directories that the
+// previous process left partly created or partly deleted.
 func (s *Store) recoverContainers(ctx context.Context) error {
 	entries, err := os.ReadDir(s.ContainersDir())
 	if err != nil {
@@ -261,7 +261,7 @@ func (s *Store) recoverContainers(ctx context.Context) error {
 		}
 		id, err := os.ReadFile(filepath.Join(dir, imageFile))
 		if errors.Is(err, fs.ErrNotExist) {
-			// Treat a missing file as empty, so that the container can keep running or be replaced.
+			// Continue with an empty image ID, so that the container can keep running or be replaced.
 			s.config.Log.Warn("The image of a container is not known", "container", e.Name())
 		} else if err != nil {
 			return fmt.Errorf("container %s: %w", e.Name(), err)

@@ -97,7 +97,7 @@ type broadcast struct {
 	mu   sync.Mutex
 	subs map[int]func(Progress)
 	next int
-	last atomic.Pointer[Progress] // can be read while a subscriber blocks
+	last atomic.Pointer[Progress] // latest value; atomic, so that a slow subscriber does not block readers
 }
 
 func (b *broadcast) send(p Progress) {

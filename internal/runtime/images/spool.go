@@ -15,9 +15,9 @@ type spool struct {
 	size int64
 
 	mu       sync.Mutex
-	complete int64           // length of the prefix that has been written
-	ahead    map[int64]int64 // start → end of the ranges written beyond the prefix
-	grown    chan struct{}   // closed and replaced whenever the prefix grows
+	complete int64           // number of contiguous bytes written from the start of the file
+	ahead    map[int64]int64 // start → end offsets of the byte ranges written after the first gap
+	grown    chan struct{}   // closed and replaced whenever more bytes become readable
 }
 
 func newSpool(dir string, size int64) (*spool, error) {
@@ -31,7 +31,7 @@ func newSpool(dir string, size int64) (*spool, error) {
 	return &spool{file: f, size: size, ahead: map[int64]int64{}, grown: make(chan struct{})}, nil
 }
 
-// write stores p at offset, as the continuation of the range that begins at start.
+// write stores p at offset in the file. The start parameter is the first offset of the download range that p belongs to.
 func (s *spool) write(p []byte, start, offset int64) error {
 	if _, err := s.file.WriteAt(p, offset); err != nil {
 		return err
@@ -56,7 +56,8 @@ func (s *spool) write(p []byte, start, offset int64) error {
 	return nil
 }
 
-// prefix returns the length of the complete prefix, and a channel that is closed when it grows.
+// prefix returns the number of contiguous bytes written from the start of the file, and a channel that is closed when
+// that number grows.
 func (s *spool) prefix() (int64, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -45,7 +45,7 @@ var ErrInUse = errors.New("the image store is in use by another process")
 
 // Config configures a Store.
 type Config struct {
-	// Root is the store's directory, normally images in the data directory.
+	// Root is the store's directory, normally <data directory>/images.
 	Root string
 	// Cache selects the directory for unpacked layers, which other stores may share.
 	Cache layercache.Setting
@@ -99,7 +99,8 @@ func (c *Config) setDefaults() error {
 type Store struct {
 	config Config
 
-	backing content.Store // blob store beneath db; can abort writes even on a full disk
+	// backing is the raw blob store. It bypasses the metadata database, so it can abort writes even on a full disk.
+	backing content.Store
 	db      *metadata.DB
 	content content.Store
 	layers  snapshots.Snapshotter

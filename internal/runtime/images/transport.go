@@ -27,8 +27,8 @@ type network struct {
 	roots      func() *x509.CertPool // returns the host's CAs, which must not be modified
 }
 
-// transport sends the requests of one pull to an endpoint, its token servers and the targets of their redirects. Only the
-// endpoint and the token servers that it names get its credentials, headers and client certificate.
+// transport is the http.RoundTripper for one pull from one registry endpoint. It sends credentials, custom headers and
+// the client certificate only to that endpoint and its token servers, never to other redirect targets.
 type transport struct {
 	network
 	endpoint endpoint
@@ -114,7 +114,8 @@ func confineRedirect(req *http.Request) error {
 		return errors.New("the token server redirects the credentials to another host")
 	}
 	req.Header.Del("Referer")
-	// Keep an Authorization header that differs from the original: it is an anonymous token for the redirect target.
+	// Strip the Authorization header only if it was copied from the original request. Any other value is an anonymous
+	// token that was issued for the redirect target.
 	if req.Header.Get("Authorization") == first.Header.Get("Authorization") {
 		req.Header.Del("Authorization")
 	}
@@ -134,8 +135,9 @@ func (t *transport) addHeaders(req *http.Request, own, trusted bool) {
 	}
 }
 
-// rejection returns the error class of a response that must fail the request, or "". Otherwise containerd would retry a
-// 429 without a pause, and a proxy's 407 or a redirect target's 403 would be mistaken for missing registry credentials.
+// rejection returns an error class for the responses that containerd would mishandle, and "" for all others. containerd
+// would retry a 429 without a pause. A proxy's 407 or a redirect target's 403 would be mistaken for missing registry
+// credentials.
 func rejection(resp *http.Response, trusted bool) pullerror.Class {
 	switch {
 	case resp.StatusCode == http.StatusTooManyRequests:

@@ -116,7 +116,8 @@ func (in ingestion) flushMeanwhile(ctx context.Context) {
 	}
 }
 
-// acquireWorker takes a slot of either semaphore. release may be called more than once, from one goroutine.
+// acquireWorker waits for a slot in the pull's own semaphore or in the shared one, whichever is free first. The returned
+// function frees the slot; it is idempotent but not safe for concurrent use.
 func acquireWorker(ctx context.Context, own, shared chan struct{}) (release func(), err error) {
 	var slot chan struct{}
 	select {
@@ -155,7 +156,8 @@ func (l *layer) run(ctx context.Context) error {
 		return err
 	}
 	if err := l.awaitParent(ctx); err != nil {
-		// Keep the snapshot: until the lease ends, it protects the cached files for a retry.
+		// Keep the uncommitted snapshot. Until the lease ends, it pins the layer in the shared cache, where a retry can
+		// reuse it.
 		return err
 	}
 	if err := s.layers.Commit(ctx, l.chainID, key, snapshots.WithParent(l.parent), snapshots.WithLabels(labels)); err != nil {
@@ -187,7 +189,8 @@ func (l *layer) reuse(ctx context.Context) error {
 	}
 	if err = l.store.holders.hold(ctx, snapshotOf(info)); errors.Is(err, layercache.ErrMissing) {
 		l.dir = snapshotOf(info).dir
-		if err = os.MkdirAll(string(l.dir), 0o700); err == nil { // a crash after Clone can lose the directory
+		// Recreate the snapshot directory, which may be missing if the host crashed right after the store was cloned.
+		if err = os.MkdirAll(string(l.dir), 0o700); err == nil {
 			_, err = l.obtain(ctx)
 		}
 		return err

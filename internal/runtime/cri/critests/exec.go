@@ -83,10 +83,10 @@ func testExecSyncBackgroundChild(t *testing.T, s *suite) {
 	id := p.run("app", idle)
 	// As with containerd, ExecSync returns only after the command's children have closed its output too.
 	if r := p.exec(id, "sh", "-c", "(sleep 1; echo late) & echo started"); string(r.Stdout) != "started\nlate\n" {
-		t.Errorf("response with a child that writes late: %v", r)
+		t.Errorf("ExecSync did not return the output of both the command and its background child: %v", r)
 	}
 	if r := p.exec(id, "sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo started"); string(r.Stdout) != "started\n" {
-		t.Errorf("response with a child that has its own output: %v", r)
+		t.Errorf("unexpected ExecSync output with a background child redirected to /dev/null: %v", r)
 	}
 }
 

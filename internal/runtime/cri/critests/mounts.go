@@ -58,7 +58,7 @@ func testMounts(t *testing.T, s *suite) {
 	// Removing the container must not delete the host files that it mounted.
 	must(s.rt.RemoveContainer(within(t), &runtimeapi.RemoveContainerRequest{ContainerId: id}))(t)
 	if data, err := os.ReadFile(filepath.Join(dir, "ro/file")); err != nil || string(data) != "two" {
-		t.Errorf("the host's file after the removal: %q, %v", data, err)
+		t.Errorf("removing the container changed or deleted a mounted host file: %q, %v", data, err)
 	}
 }
 
@@ -147,7 +147,7 @@ func testImageVolume(t *testing.T, s *suite) {
 	}
 	for _, m := range p.container(id).Mounts {
 		if m.Image.ImageRef == "" {
-			t.Errorf("mount %s does not tell which image it is", m.ContainerPath)
+			t.Errorf("image mount %s has no ImageRef in the container status", m.ContainerPath)
 		}
 	}
 	config := p.containerConfig("lost", idle)

@@ -34,7 +34,8 @@ type Input struct {
 
 	Rootfs     string // mounted root file system
 	CgroupPath string // relative to each cgroup controller's root
-	// TargetPID is the init process of the container whose PID namespace is joined in namespace mode TARGET.
+	// TargetPID is used with NamespaceMode_TARGET. It is the PID of the target container's init process, whose PID
+	// namespace this container joins.
 	TargetPID int
 	// Passwd and Group hold the image's /etc/passwd and /etc/group, or nil if the file is missing.
 	Passwd, Group []byte
@@ -42,7 +43,7 @@ type Input struct {
 	Mounts []string
 	// Volumes maps the container path of each volume declared by the image to its host directory.
 	Volumes map[string]string
-	// Devices are the host's devices for each of Config.Devices, in the same order.
+	// Devices[i] lists the host devices that Config.Devices[i] resolves to.
 	Devices [][]specs.LinuxDevice
 	// SELinux holds the labels of the container, empty on hosts without SELinux.
 	SELinux SELinuxLabels
@@ -56,11 +57,12 @@ type Sandbox struct {
 	UIDMappings, GIDMappings           []specs.LinuxIDMapping
 	Shm                                string // directory of the pod's /dev/shm; "" = the host's
 	ResolvConf, Hostname, Hosts        string // files mounted below /etc; "" = none
-	EtcChowned                         bool   // those files belong to the pod's root user, so their mounts are not ID-mapped
+	// EtcChowned is true if the pod's root user already owns the /etc files, so their mounts need no ID mapping.
+	EtcChowned bool
 }
 
-// SELinuxLabels holds full contexts, such as "system_u:system_r:container_t:s0:c1,c2". Process labels the processes of an
-// unprivileged container, and Mount labels the container's files.
+// SELinuxLabels holds full SELinux contexts, such as "system_u:system_r:container_t:s0:c1,c2". The Process field applies
+// to the processes of an unprivileged container, and the Mount field to the container's files.
 type SELinuxLabels struct{ Process, Mount string }
 
 // Host describes the features of this host.
@@ -109,9 +111,9 @@ func Build(in Input) (*specs.Spec, error) {
 	return s, nil
 }
 
-// checkStrings rejects NUL bytes, which the API allows but which would truncate strings passed to system calls. The
-// command and environment are checked later, by the keeper (container supervisor), so that a NUL byte there causes a
-// start error, as with runc.
+// checkStrings rejects NUL bytes in mounts, device paths and the AppArmor profile name. The API allows them, but system
+// calls would truncate the string. The command and environment are not checked here: as with runc, a NUL byte in those is
+// reported when the container starts.
 func checkStrings(_ *Input, s *specs.Spec) error {
 	hasNUL := func(text string) bool { return strings.ContainsRune(text, 0) }
 	names := []string{s.Process.ApparmorProfile}

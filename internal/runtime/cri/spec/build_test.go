@@ -199,7 +199,7 @@ func golden(t *testing.T, name string, s *specs.Spec) {
 	}
 }
 
-func TestBuildRefuses(t *testing.T) {
+func TestBuildRejectsInvalidInput(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Input)
 		want   string

@@ -42,7 +42,7 @@ func capabilities(in *Input) ([]string, error) {
 		set = nil
 	}
 	for _, n := range c.GetAddCapabilities() {
-		// As with containerd, a name that is unknown or has the prefix CAP_ adds nothing.
+		// Like containerd, ignore unknown capability names and names written with the CAP_ prefix.
 		name := "CAP_" + strings.ToUpper(n)
 		if !slices.Contains(cap.Known(), name) {
 			continue

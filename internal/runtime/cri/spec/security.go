@@ -8,8 +8,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// DefaultMaskedPaths and DefaultReadonlyPaths apply only to a config without a security context. The lists in a
-// security context are always used as given, because an empty list cannot be distinguished from an unset one.
+// DefaultMaskedPaths and DefaultReadonlyPaths apply only if the container has no security context. A security context
+// with empty lists does not get these defaults, because the CRI cannot distinguish empty from unset.
 var (
 	DefaultMaskedPaths = []string{
 		"/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list",

@@ -54,8 +54,8 @@ func setUser(in *Input, s *specs.Spec) error {
 	return validID("user", int64(u.Uid))
 }
 
-// memberships returns the groups in /etc/group that list the user. Like containerd, it omits the group that is named after
-// the user, so that runAsGroup replaces it.
+// memberships returns the user's supplementary groups from /etc/group. Like containerd, it omits the user's private group
+// (group "app" for user "app"), which the process must not keep when runAsGroup selects another group.
 func memberships(in *Input, u *user.ExecUser) []int {
 	// Both files have already been parsed without errors.
 	users, _ := user.ParsePasswdFilter(bytes.NewReader(in.Passwd), func(p user.User) bool { return p.Uid == u.Uid })
