@@ -31,9 +31,8 @@ const (
 	pollInterval  = 20 * time.Millisecond
 )
 
-// Apply server-side applies the manifests in all YAML and JSON files of fsys, and returns once the resources they
-// define are served. CRDs and namespaces are applied first. Namespaced objects without a namespace go into the test's
-// namespace.
+// Apply applies all YAML and JSON manifests in fsys with server-side apply, and waits until any CRDs among them are
+// served. CRDs and namespaces are applied first. Namespaced objects default to the test's namespace.
 func (c *Cluster) Apply(fsys fs.FS) {
 	c.t.Helper()
 	objects, err := readManifests(fsys)

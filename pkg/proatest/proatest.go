@@ -47,10 +47,12 @@ func Controllers(selection ...string) Option {
 	return func(o *options) { o.args = append(o.args, "--controllers="+strings.Join(selection, ",")) }
 }
 
-// From starts the cluster as a copy of a template, including its objects, volumes and images. The template is the name
-// or data directory of a running or stopped cluster, or a backup file, which contains no images. The template is never
-// modified. [Start] waits for the pods that were Ready in the template. Pods and volumes that are missing from the copy
-// are listed in the test log. From cannot be combined with [APIOnly].
+// From starts the cluster as a copy of another cluster, including its objects, volumes and images. template is the name
+// or data directory of that cluster, which may be running or stopped and is never modified. template may also be a
+// backup file, in which case no images are copied.
+//
+// With From, [Start] waits for the pods that were Ready in the original cluster, and logs any pods and volumes that are
+// missing from the copy. From cannot be combined with [APIOnly].
 func From(template string) Option {
 	return func(o *options) { o.args = append(o.args, "--from="+template) }
 }

@@ -95,7 +95,7 @@ func findBinary() (string, error) {
 	if path, err := exec.Command("go", "tool", "-n", "proa").Output(); err == nil {
 		return strings.TrimSpace(string(path)), nil
 	}
-	return "", errors.New("proatest: there is no proa on the PATH, and the module has no tool of that name: install proa, or set $PROA to the binary's path")
+	return "", errors.New("proatest: proa binary not found in $PATH or among the tools in go.mod: install proa, or set $PROA to the binary's path")
 }
 
 // tailSize is how much of the server's log is kept, in bytes.

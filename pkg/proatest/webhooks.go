@@ -80,7 +80,7 @@ func (s WebhookServer) redirect(value any, ca string) (found bool) {
 		}
 	case map[string]any:
 		for key, item := range v {
-			if key == "openAPIV3Schema" { // a CRD may define a property named clientConfig
+			if key == "openAPIV3Schema" { // skip CRD schemas, which may define an unrelated clientConfig property
 				continue
 			}
 			config, isMap := item.(map[string]any)

@@ -60,10 +60,11 @@ type Container struct {
 	Stdin     bool
 	StdinOnce bool // close the container's stdin when the first attached client disconnects
 	TTY       bool
-	// Runtime is the command of the OCI runtime that runs the container, with its global options; empty = the built-in one.
+	// Runtime is the binary and global flags of an external OCI runtime, such as crun. If it is empty, the built-in
+	// runtime runs the container.
 	Runtime []string `json:",omitempty"`
-	// Libcontainer makes the built-in runtime start the container with libcontainer, instead of the faster package
-	// oci/launch.
+	// Libcontainer forces the built-in runtime to start the container with libcontainer. By default, the runtime first
+	// tries its own faster implementation (internal/runtime/oci/launch).
 	Libcontainer bool `json:",omitempty"`
 	// Meta is returned in the status, for the caller's own use.
 	Meta json.RawMessage

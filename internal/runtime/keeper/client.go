@@ -66,8 +66,8 @@ func (c *Client) WaitForEnd(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Replace upgrades the keeper behind the socket to the binary at path. It works with every protocol version, because
-// the Version and Upgrade requests never change.
+// Replace upgrades the proa-keeper process that listens on socket to the binary at path. Unlike Dial, it works with any
+// protocol version, because the Version and Upgrade requests are the same in all versions.
 func Replace(ctx context.Context, socket, path string) error {
 	c := &Client{socket: socket}
 	defer c.Close()

@@ -50,7 +50,8 @@ type Keeper interface {
 	// Exec starts another process in a running container. The process is killed when the session is closed or the calling
 	// process exits.
 	Exec(ctx context.Context, e Exec) (ExecSession, error)
-	// Attach connects to the streams of the container's init process. A session without stdin does not use up StdinOnce.
+	// Attach connects to the streams of the container's init process. If withStdin is false, disconnecting never closes
+	// the container's stdin, even if StdinOnce is set.
 	Attach(ctx context.Context, id string, withStdin bool) (AttachSession, error)
 	// Resize sets the terminal size of a container with TTY.
 	Resize(ctx context.Context, id string, size WindowSize) error
@@ -68,7 +69,8 @@ type Keeper interface {
 
 	// Version returns the version of the running keeper.
 	Version(ctx context.Context) (Version, error)
-	// Upgrade makes the running keeper exec the binary at path. It keeps its PID, its children and open sessions.
+	// Upgrade makes the running keeper exec the binary at path. The keeper's PID, child processes and open sessions are
+	// preserved.
 	Upgrade(ctx context.Context, path string) error
 	// Shutdown stops the keeper. If sandboxes or containers exist, it returns ErrBusy, or kills and removes them if force
 	// is true.
@@ -104,8 +106,8 @@ type ExecSession interface {
 
 // AttachSession is a connection to the streams of a container's init process.
 type AttachSession interface {
-	// Stdin returns the container's input, or nil if Container.Stdin is false. Closing the writer closes the container's
-	// stdin only if StdinOnce is set.
+	// Stdin returns a writer for the container's stdin, or nil if the session has no stdin. Closing the writer closes
+	// the container's stdin only if StdinOnce is set.
 	Stdin() io.WriteCloser
 	// Stdout and Stderr reach EOF when the container exits. A slow reader loses output rather than block the container.
 	// The log is unaffected.

@@ -23,17 +23,17 @@ type LaunchConfig struct {
 	Cgroup string
 	// ExitLogOnly makes the keeper ignore the exit codes stored in pidfds, as on kernels before 6.15. It is for tests.
 	ExitLogOnly bool
-	// Libcontainer sets Container.Libcontainer in every request of the client, for tests.
+	// Libcontainer makes the returned client start all containers with libcontainer. It is for tests.
 	Libcontainer bool
-	// NoReaper starts the keeper without the reaper, the parent process that records container exits if the keeper
-	// dies. Earlier versions had no reaper. An upgrade adds one. NoReaper is for tests.
+	// NoReaper starts proa-keeper without the parent process that records container exits if proa-keeper dies. Tests
+	// use it to simulate older versions, which get that parent process only when they are upgraded.
 	NoReaper bool
 	// Log receives the keeper's log; nil = it is discarded.
 	Log *os.File
 }
 
-// defaultPoolSize is the default number of pre-created sandboxes. It suffices when pods start one at a time, and a
-// burst of pods would drain a larger pool too.
+// defaultPoolSize is the default number of pre-created sandboxes. Two are enough when pods start one at a time. A
+// larger pool would not help much, because a burst of pods would exhaust it anyway.
 const defaultPoolSize = 2
 
 // Socket returns the path of the keeper's socket in a run directory.
@@ -56,8 +56,9 @@ func Launch(ctx context.Context, cfg LaunchConfig) (*Client, error) {
 	return c, nil
 }
 
-// startKeeper starts a keeper and returns when it serves its socket. The keeper signals readiness by writing a byte to
-// a pipe; EOF means that it exited first. There is no fixed timeout, because the host may be arbitrarily slow.
+// startKeeper starts proa-keeper and waits until it accepts connections. The process signals readiness by writing a
+// byte to a pipe, so EOF means that it exited during startup. Only ctx limits the wait, because the host may be
+// arbitrarily slow.
 func startKeeper(ctx context.Context, cfg LaunchConfig) error {
 	if err := os.MkdirAll(cfg.Run, 0o755); err != nil {
 		return err

@@ -70,8 +70,8 @@ type (
 	ExecStarted struct{ PID int }
 	// ExecSignal may be sent by the client while the process runs.
 	ExecSignal struct{ Signal syscall.Signal }
-	// AttachStarted is the response to Attach, with the write end of stdin and the read ends of stdout and stderr. The
-	// session ends when the connection is closed.
+	// AttachStarted is the response to Attach. It is sent along with the client's ends of the stdin, stdout and stderr
+	// pipes; Stdin and Stderr report whether those two pipes are included. Closing the connection ends the session.
 	AttachStarted struct{ Stdin, Stderr, TTY bool }
 )
 
@@ -87,7 +87,8 @@ var codes = map[string]error{
 	"invalid": ErrInvalid, "busy": ErrBusy, "unavailable": ErrUnavailable,
 }
 
-// maxMessage is the longest error message in bytes: it must fit into the head of a frame.
+// maxMessage is the maximum length of an error message in bytes. Errors are sent in the frame header, whose size is
+// limited.
 const maxMessage = 16 << 10
 
 // EncodeError encodes err as a response's frame head. It returns "" if err is nil.
@@ -130,7 +131,7 @@ func DecodeError(head string) error {
 	return &remoteError{message: e.Message, is: codes[e.Code]}
 }
 
-// remoteError is an error that the keeper has returned.
+// remoteError is an error received from the proa-keeper process.
 type remoteError struct {
 	message string
 	is      error // the sentinel that errors.Is finds; nil = none

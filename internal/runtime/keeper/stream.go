@@ -48,7 +48,8 @@ func (c *Client) Events(ctx context.Context) (<-chan Event, error) {
 	return events, nil
 }
 
-// Exec starts a process in a container; see [Keeper]. The keeper makes the files blocking, as the process expects.
+// Exec starts a process in a container; see [Keeper]. As a side effect, e.Stdin, e.Stdout and e.Stderr are switched to
+// blocking mode, which the process expects.
 func (c *Client) Exec(ctx context.Context, e Exec) (ExecSession, error) {
 	if err := e.Validate(); err != nil {
 		return nil, err

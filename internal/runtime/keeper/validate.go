@@ -8,9 +8,8 @@ import (
 // Protocol is the version of the protocol between proa and the keeper.
 const Protocol = 1
 
-// validateID allows the IDs that libcontainer accepts, except for those that are special or too long as names of files and
-// cgroups. It uses no regexp, because every container's init process links this package and would pay for compiling the
-// pattern.
+// validateID checks that id is valid for libcontainer and safe to use as a file or cgroup name. It avoids regexp,
+// because this binary is re-executed as each container's init process, which would compile the pattern every time.
 func validateID(kind, id string) error {
 	ok := id != "" && len(id) <= 128 && id[0] != '.' && id[0] != '-'
 	for i := 0; ok && i < len(id); i++ {

@@ -11,9 +11,9 @@ import (
 // allowedDevices guards the Uid and Gid fields of the global specconv.AllowedDevices.
 var allowedDevices sync.Mutex
 
-// convert returns libcontainer's configuration for a spec. specconv expects one container per process: it puts pointers
-// to its global default devices into the configuration, and sets their owner to the root of the container's user
-// namespace. convert copies the devices and resets the globals, so that ownership does not leak between containers.
+// convert converts an OCI spec to a libcontainer configuration. The specconv library shares its global default devices
+// between all configurations, and overwrites their owner for a container with a user namespace. convert therefore
+// copies the devices and resets the globals, so that ownership does not leak between containers.
 func convert(id string, spec *specs.Spec) (*configs.Config, error) {
 	allowedDevices.Lock()
 	defer allowedDevices.Unlock()

@@ -1,8 +1,8 @@
-// Package oci starts containers with libcontainer. It is the only package that imports libcontainer, whose Go API
-// changes in minor releases, and only proa-keeper links it: libcontainer executes /proc/self/exe for every container,
-// so the binary that calls it must be small.
+// Package oci starts containers with libcontainer. Only this package and its subpackage import libcontainer, whose Go
+// API changes in minor releases. Only the small proa-keeper binary may link this package, because libcontainer
+// re-executes the calling binary for every container.
 //
-// The package owns the directory with libcontainer's state and keeps almost nothing in memory: a container's
-// configuration takes 100 KB with its seccomp profile, so it is loaded again for the few calls that need it. The
-// package starts processes; the keeper (container supervisor) waits for them.
+// The package owns libcontainer's state directory. To save memory, it reloads a container's configuration (100 KB with
+// a seccomp profile) from there for the few calls that need it. The package only starts processes; the caller must wait
+// for them.
 package oci

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// initNames are the process names used by libcontainer and by package launch until the container's command is executed.
+// initNames are the possible names of a container's init process before it executes the container's command.
 var initNames = []string{"runc:[2:INIT]", launch.Name}
 
 // finishTimeout is how long the init process may take to execute the command. Less than a millisecond is usual.

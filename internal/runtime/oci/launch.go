@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// canLaunch reports whether package launch can be used. It needs Linux 5.12 or later, and cannot create device files in a
-// user namespace.
+// canLaunch reports whether containers can be started with launch.Launcher. It returns false before Linux 5.12, and
+// inside a user namespace, where the Launcher could not create device files.
 func canLaunch() bool {
 	return !errors.Is(unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{}), unix.ENOSYS) && !userns.RunningInUserNS()
 }
@@ -61,7 +61,7 @@ func (r *Runtime) launch(ctx context.Context, id string, config *configs.Config,
 // fifo returns the path of the FIFO on which an init process waits for Start. libcontainer uses the same path.
 func (r *Runtime) fifo(id string) string { return filepath.Join(r.root, id, "exec.fifo") }
 
-// release unblocks an init process created by package launch, which then executes the container's command.
+// release unblocks an init process created by launch.Launcher, which then executes the container's command.
 func release(fifo string, pid int) error {
 	// Use O_RDWR, so that opening the FIFO does not block.
 	f, err := os.OpenFile(fifo, os.O_RDWR|unix.O_NONBLOCK, 0)

@@ -62,7 +62,7 @@ func (r *Runtime) ClampProcess(p *specs.Process) *specs.Process {
 	return r.limits.clampProcess(r.limits.withMemlock(p))
 }
 
-// withMemlock returns p with an explicit limit on locked memory. Containers must not inherit this process's limit,
+// withMemlock adds RLIMIT_MEMLOCK to p if it is unset. Otherwise the container would inherit this process's limit,
 // which becomes unlimited as a side effect of loading a cgroup v2 device filter.
 func (l limits) withMemlock(p *specs.Process) *specs.Process {
 	const name = "RLIMIT_MEMLOCK"

@@ -49,8 +49,8 @@ func newProcess(p *specs.Process) (*libcontainer.Process, error) {
 	return process, nil
 }
 
-// start starts p with libcontainer. It returns once an exec process runs its command or an init process waits for
-// Runtime.Start. Cancelling ctx before then kills the process.
+// start starts p with libcontainer. For an exec process, it returns once the command is running. For an init process,
+// it returns once the process is waiting for Runtime.Start. Cancelling ctx before then kills the process.
 func start(ctx context.Context, c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, nil, err

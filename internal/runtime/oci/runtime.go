@@ -36,8 +36,8 @@ type Runtime struct {
 	selfContained map[string]bool
 }
 
-// New creates a Runtime that keeps libcontainer's state below root. pause is the path of the pause binary, which
-// package launch runs.
+// New creates a Runtime that keeps libcontainer's state in the directory root. The pause argument is the path of the
+// pause binary.
 func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err := os.MkdirAll(root, 0o700); err != nil {
 		return nil, fmt.Errorf("state of containers: %w", err)
@@ -46,9 +46,9 @@ func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err != nil {
 		return nil, err
 	}
-	// libcontainer passes GOMAXPROCS to its Go init processes, but not to the containers. With a value of 1 they start one
-	// thread fewer, which saves 2 ms of CPU time per container. This process is unaffected, because Go reads the variable only
-	// at startup.
+	// Set GOMAXPROCS=1 for libcontainer's init processes. Each then starts one thread fewer, which saves 2 ms of CPU
+	// time per container. Containers do not inherit the variable, and this process is unaffected because Go reads it
+	// only at startup.
 	if err := os.Setenv("GOMAXPROCS", "1"); err != nil {
 		return nil, err
 	}
@@ -74,7 +74,8 @@ func (r *Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io S
 	return r.prepare(ctx, id, spec, io, r.launcher != nil && !io.TTY)
 }
 
-// PrepareWithLibcontainer is like Prepare but always uses libcontainer instead of the faster package launch.
+// PrepareWithLibcontainer is like Prepare, but always uses libcontainer instead of first trying the faster
+// launch.Launcher.
 func (r *Runtime) PrepareWithLibcontainer(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	return r.prepare(ctx, id, spec, io, false)
 }
@@ -130,9 +131,10 @@ func (r *Runtime) discard(c *libcontainer.Container) error {
 	return nil
 }
 
-// Start lets the prepared process run the container's command. The caller sets the CPU quota only after Prepare, because
-// libcontainer's init process may compile the seccomp profile during Prepare, which would take hundreds of milliseconds with a
-// small quota.
+// Start unblocks the init process created by Prepare, which then runs the container's command.
+//
+// The caller must set the CPU quota between Prepare and Start. Prepare omits the quota, because the init process may
+// have to compile the seccomp profile, which takes hundreds of milliseconds when throttled.
 func (r *Runtime) Start(id string) error {
 	r.mu.Lock()
 	run := r.prepared[id]
@@ -148,8 +150,8 @@ func (r *Runtime) Start(id string) error {
 	return run()
 }
 
-// Exec starts another process in a running container. It always uses libcontainer rather than package launch, because a running
-// container is an untrusted environment (ADR 9).
+// Exec starts another process in a running container. It always uses libcontainer, because the faster launch.Launcher
+// is not designed to enter a container in which untrusted code is already running (ADR 9).
 func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	process, err := newProcess(r.ClampProcess(p))
 	if err != nil {
@@ -159,7 +161,7 @@ func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdi
 	if err != nil {
 		return 0, nil, fmt.Errorf("load container: %w", err)
 	}
-	if io.Stdin == nil { // open /dev/null read-only, as containerd does
+	if io.Stdin == nil { // default to a read-only /dev/null, as containerd does
 		if io.Stdin, err = mountns.OpenNullInput(); err != nil {
 			return 0, nil, err
 		}
@@ -170,8 +172,8 @@ func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdi
 	return start(ctx, c, process, io)
 }
 
-// logFallback logs why a container was started with libcontainer instead of package launch. It is called only if the fallback
-// succeeded.
+// logFallback logs why launch.Launcher could not start a container. It is called after libcontainer has successfully
+// started the container instead.
 func (r *Runtime) logFallback(id string, reason error) {
 	level := slog.LevelWarn
 	if errors.Is(reason, launch.ErrUnsupported) {
@@ -201,8 +203,8 @@ func (r *Runtime) Delete(id string) error {
 	return c.Destroy()
 }
 
-// config turns the spec into libcontainer's configuration, without the CPU quota (see Start) and within the limits of this
-// process.
+// config converts spec to a libcontainer configuration. It omits the CPU quota (see Start), and clamps the rlimits and
+// OOM score to values that this process can grant.
 func (r *Runtime) config(id string, spec *specs.Spec) (*configs.Config, error) {
 	clamped := *spec
 	clamped.Process = r.ClampProcess(spec.Process)
@@ -228,8 +230,8 @@ func withoutQuota(l *specs.Linux) *specs.Linux {
 	return &linux
 }
 
-// withoutX32 returns l without the seccomp rules for the x32 ABI, which few kernels have and which double the time of
-// compiling a profile. It does not change l.
+// withoutX32 removes the x32 ABI from the seccomp profile, which halves the time to compile the profile. Few kernels
+// support x32. l itself is not modified.
 func withoutX32(l *specs.Linux) *specs.Linux {
 	if l.Seccomp == nil || !slices.Contains(l.Seccomp.Architectures, specs.ArchX32) {
 		return l

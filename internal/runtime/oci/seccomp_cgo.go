@@ -23,8 +23,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/memfile"
 )
 
-// passedFD is the first extra descriptor of a process started by libcontainer. It holds the precompiled seccomp program, if
-// there is one.
+// passedFD is the descriptor on which a process started by libcontainer inherits the precompiled seccomp program, if
+// there is one. It corresponds to ExtraFiles[0].
 const passedFD = 3
 
 // useCompiledSeccomp makes libseccomp use the precompiled program in passedFD. It does nothing unless that descriptor is a

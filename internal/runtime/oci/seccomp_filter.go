@@ -20,8 +20,8 @@ import (
 //go:linkname generatePatch github.com/opencontainers/runc/libcontainer/seccomp/patchbpf.generatePatch
 func generatePatch(profile *configs.Seccomp) ([]bpf.Instruction, error)
 
-// completeFilter returns the filter that libcontainer would load for profile, as an array of struct sock_filter. record is
-// the compilation output written by seccomp_cache.c.
+// completeFilter builds the BPF filter that libcontainer would load for profile, as an array of struct sock_filter. The
+// record argument is the compiled profile, in the format written by seccomp_cache.c.
 func completeFilter(profile *configs.Seccomp, record []byte) ([]byte, error) {
 	const head = 16 // header size: magic number (8 bytes), syscall list length (4), BPF program length (4)
 	if len(record) < head {

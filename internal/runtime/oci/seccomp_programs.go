@@ -38,9 +38,9 @@ type seccompPrograms struct {
 	compiled map[[sha256.Size]byte]func() seccompProgram
 }
 
-// seccompProgram is a compiled profile. The record field is the compiler's output, which libcontainer's processes
-// inherit, and filter is the final BPF program for package launch. Both are empty if the profile could not be compiled;
-// libcontainer then reports the reason.
+// seccompProgram is a compiled seccomp profile in two forms: a file that libcontainer's init processes inherit
+// (record), and the final BPF program for launch.Launcher (filter). If compilation failed, both are empty and
+// libcontainer reports the error later.
 type seccompProgram struct {
 	record []*os.File
 	filter []byte
@@ -95,8 +95,8 @@ func compile(text []byte, profile *configs.Seccomp) seccompProgram {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", compileArg)
 	cmd.Env = []string{"GOMAXPROCS=1"}
 	cmd.Stdin = bytes.NewReader(text)
-	// The exit status does not indicate failure, because the filter may prevent a clean exit. The output is either
-	// empty or complete.
+	// Ignore the exit status: the child loads the seccomp filter into itself, which may keep it from exiting cleanly.
+	// Check the output instead, which is empty on failure and never partial.
 	record, _ := cmd.Output()
 	if len(record) == 0 {
 		return seccompProgram{}

@@ -10,8 +10,8 @@ import (
 // x32Bit marks the system calls of the x32 ABI (arch/x86/include/uapi/asm/unistd.h).
 const x32Bit = 0x40000000
 
-// hasX32 reports whether this kernel runs x32 binaries; few do. It probes with an x32 system call. If this process may
-// have a seccomp filter, which could kill it for that call, hasX32 assumes true.
+// hasX32 reports whether the kernel supports the rarely used x32 ABI, by making an x32 system call. A seccomp filter
+// could kill the process for that call, so if a filter may be active, hasX32 skips the call and returns true.
 func hasX32() bool {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil || !bytes.Contains(status, []byte("\nSeccomp:\t0\n")) {

@@ -2,4 +2,6 @@
 
 package oci
 
-func hasX32() bool { return true } // only amd64 has the x32 ABI; true leaves profiles unchanged
+// hasX32 returns true so that callers leave seccomp profiles unchanged. Removing the x32 ABI from a profile is an
+// optimization that applies only to amd64.
+func hasX32() bool { return true }

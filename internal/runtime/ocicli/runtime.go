@@ -109,7 +109,7 @@ func (r Runtime) Update(id string, res *specs.LinuxResources) error {
 	return r.run(id, cmd)
 }
 
-// PrepareSeccomp does nothing: other runtimes compile the profile for each container.
+// PrepareSeccomp does nothing, because an external OCI runtime compiles the profile itself for each container.
 func (Runtime) PrepareSeccomp(*specs.LinuxSeccomp) error { return nil }
 
 // Delete removes the container and its bundle. The container's processes must have exited.
@@ -147,8 +147,8 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 		}
 	}
 	if err := r.run(id, cmd); err != nil {
-		// Reap any process that the failed runtime left in the container. It is now this process's child, and as a
-		// zombie it would block the teardown of the container's PID namespace.
+		// The failed runtime may have left an orphan in the container, which this process has inherited as a subreaper.
+		// Reap it, because a zombie would block the teardown of the container's PID namespace.
 		process.ReapZombies(comm(r.Command[0]))
 		return 0, nil, err
 	}
@@ -183,8 +183,8 @@ func (r Runtime) commandContext(ctx context.Context, id string, args ...string) 
 	return exec.CommandContext(ctx, r.Command[0], all...)
 }
 
-// run runs cmd. On failure it returns the last error that the runtime has logged meanwhile, because stderr may belong
-// to the container.
+// run runs a command of the OCI runtime. On failure, it returns the last error that the command wrote to the runtime's
+// log file. It cannot use stderr, which may be connected to the container's output.
 func (r Runtime) run(id string, cmd *exec.Cmd) error {
 	earlier := 0
 	if info, err := os.Stat(r.logFile(id)); err == nil {

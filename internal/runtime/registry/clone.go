@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry/storage"
 )
 
-// Inherit lets a cloned cluster run images from the source cluster's registry, if there is one. The cloned image store
-// already has every pushed tag, so the registry's files are not copied.
+// Inherit lets a cloned cluster run the images that were pushed to the source cluster's registry, if any. It does not
+// copy the registry's files, because the clone's image store already contains those images.
 func Inherit(from, to layout.Layout) error {
 	blobs, err := storage.Digests(dir(from))
 	if err != nil {

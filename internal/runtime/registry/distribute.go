@@ -25,8 +25,8 @@ const (
 	parallelNodes = 16
 )
 
-// distribute makes all Ready nodes pull a pushed image. New pods then use the image regardless of pull policy, and pods
-// that are waiting for it are woken.
+// distribute makes all Ready nodes pull an image that was just pushed. As a result, new pods get the new version
+// whatever their imagePullPolicy, and pods that are waiting for the image are woken up.
 func (r *Registry) distribute(ctx context.Context, p api.Push) error {
 	if !p.Manifest.Image {
 		return nil
@@ -72,8 +72,8 @@ func (r *Registry) pullOnNodes(ctx context.Context, p api.Push) error {
 
 func isReady(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
 
-// pull pulls a tag, and retries once unless the result is the pushed image. The first attempt may have joined a running
-// pull that resolved the tag before the push.
+// pull pulls a tag, and retries once if it did not get the digest that was just pushed. That can happen because
+// concurrent pulls are deduplicated: a pull already in progress may have resolved the tag before the push.
 func pull(ctx context.Context, store images.Manager, tagged, pushed string) error {
 	img, err := store.Pull(ctx, tagged, images.PullOptions{})
 	if !slices.Contains(img.Digests, pushed) {

@@ -6,9 +6,9 @@
 //	                            ▼        │
 //	          every node's image store ─▶ API server (Gateway)
 //
-// One server hosts the Registry and announces it in a ConfigMap. When a tag is pushed, it makes every node pull the
-// image, so that the next pod finds it unpacked. Nodes never connect to the registry's port: a Finder sends their pulls
-// to any API server, which authenticates them and forwards to the hosting server.
+// One server hosts the registry and advertises it in a ConfigMap. When a tag is pushed, the registry makes every node
+// pull the image, so that it is already unpacked when a pod needs it. Nodes never connect to the registry's port. They
+// pull through any API server, which authenticates the request and forwards it to the hosting server (see Finder).
 //
 // Package loopback decides who may connect, api speaks the OCI distribution protocol, and storage owns the files.
 package registry

@@ -103,8 +103,8 @@ type gatewayTransport struct {
 	base *url.URL
 }
 
-// RoundTrip rejects paths outside the registry, because it sends requests with the node's credentials and a manifest
-// can name any URL for a layer.
+// RoundTrip sends a registry request to the API server with the node's credentials. It rejects paths outside the
+// registry, because a manifest could otherwise use a layer URL to reach other endpoints with those credentials.
 func (t gatewayTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !staysInRegistry(strings.TrimPrefix(req.URL.Path, "/")) {
 		return nil, fmt.Errorf("%q is not a path of the registry", req.URL.Path)

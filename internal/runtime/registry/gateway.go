@@ -14,8 +14,8 @@ import (
 // NodePath is the URL path at which the hosting node's HTTPS server serves Registry.ReadOnly.
 const NodePath = "/registry"
 
-// Gateway serves pulls at an API server, for paths of the form PORT/v2/…. It responds with 404 unless the cluster has a
-// registry at that port.
+// Gateway is the API server handler through which nodes pull from the cluster's registry. Request paths have the form
+// PORT/v2/…. It responds with 404 if PORT is not the registry's port.
 type Gateway struct {
 	Local *Registry // nil if this server does not host the registry
 	// Client and Transport connect to the API server and need permission for nodes/proxy.
@@ -43,7 +43,8 @@ func (g Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case a.address != addressOf(port) || len(validation.IsDNS1123Subdomain(a.node)) > 0:
 		http.NotFound(w, r)
-	// Forward everything but the /v2 probe, which gets 200 here so that it succeeds even if the hosting server is down.
+	// Forward all requests except those for /v2 itself, which nodes use to detect the registry. Those get an implicit
+	// 200, so that detection works even while the registry's server is down.
 	case rest != "v2":
 		g.forward(w, r.WithContext(ctx), a.node, rest)
 	}
@@ -55,8 +56,8 @@ func staysInRegistry(p string) bool {
 	return strings.HasPrefix(p+"/", "v2/") && path.Clean(p) == p && !strings.ContainsAny(p, `%?#\`)
 }
 
-// forward proxies a request to the hosting node. It uses the server's credentials, so it forwards only the path and the
-// Range header.
+// forward proxies a request to the node that hosts the registry. The proxied request carries this server's credentials,
+// so the client's query and all of its headers except Range are dropped.
 func (g Gateway) forward(w http.ResponseWriter, r *http.Request, node, rest string) {
 	proxy := httputil.ReverseProxy{Transport: g.Transport, Rewrite: func(p *httputil.ProxyRequest) {
 		p.Out.URL = g.Client.CoreV1().RESTClient().Get().Resource("nodes").Name(node).SubResource("proxy").Suffix(NodePath, rest).URL()

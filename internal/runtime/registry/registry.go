@@ -29,8 +29,8 @@ const startTimeout = 30 * time.Second
 type Config struct {
 	Layout layout.Layout
 	Node   string // this server's node name
-	// Port is the port to listen at. If AnyPort is set, the port of the previous run is used instead; on the first run,
-	// the first free port from Port upwards is used.
+	// Port is the port to listen on. If AnyPort is set, Port is only a starting point: a new registry picks the first
+	// free port from there, and keeps that port across restarts.
 	Port    int
 	AnyPort bool
 	// Socket creates sockets in the host's namespaces. It may be nil if this process already runs in them.
@@ -64,8 +64,8 @@ func Open(c Config) (*Registry, error) {
 	return &Registry{config: c, storage: files}, nil
 }
 
-// State returns the registry's address once it accepts pushes. Until then, problem is the last startup error, if any. r
-// may be nil.
+// State returns the registry's address if it is ready for pushes, and otherwise its last startup error, if any. It is
+// safe to call on a nil Registry.
 func (r *Registry) State() (address, problem string) {
 	switch {
 	case r == nil:
@@ -77,8 +77,8 @@ func (r *Registry) State() (address, problem string) {
 	return address, problem
 }
 
-// Await polls the State of a registry in another process until it has an address. It returns a startup error only if
-// the error persists after the registry's next retry, because the user may just have fixed the cause.
+// Await waits for a registry in another process to become ready by polling the state callback, and returns its address.
+// It ignores startup errors until the registry has had time to retry, because the user may have just fixed the cause.
 func Await(ctx context.Context, state func(context.Context) (address, problem string, err error)) (address string, err error) {
 	began := time.Now()
 	err = wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, startTimeout, true, func(ctx context.Context) (_ bool, err error) {

@@ -21,8 +21,8 @@ const (
 	collectInterval = 10 * time.Minute
 )
 
-// Collect periodically removes images that are untagged or have only a superseded Tilt build tag. It keeps images that are in
-// this node's store or referenced by a pod. It returns when ctx is cancelled.
+// Collect periodically garbage collects the registry until ctx is cancelled. It removes untagged images and outdated
+// builds pushed by the Tilt development tool, unless they are in this node's image store or referenced by a pod.
 func (r *Registry) Collect(ctx context.Context) error {
 	for {
 		select {

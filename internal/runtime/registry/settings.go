@@ -35,8 +35,8 @@ func writeNumber(l layout.Layout, file string, n int) error {
 // SetOwner gives a user access to an open registry, in place of the previous owner. It applies to new connections.
 func SetOwner(l layout.Layout, uid int) error { return writeNumber(l, ownerFile, uid) }
 
-// listen opens the registry's port. If the port of the previous run is in use, listen fails instead of choosing
-// another, because the port is part of the image names.
+// listen binds the registry's port. If the port saved by an earlier run is now taken, listen fails instead of choosing
+// another, because image names such as localhost:PORT/app contain the port.
 func listen(c Config) (listeners loopback.Listeners, port int, err error) {
 	first, count := c.Port, 1
 	if previous := readNumber(c.Layout, portFile); c.AnyPort && previous != 0 {

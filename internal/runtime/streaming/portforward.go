@@ -114,8 +114,9 @@ func isData(s *spdy.Stream) bool {
 	return s.Headers().Get(portforward.StreamType) == portforward.StreamTypeData
 }
 
-// requestID returns the ID shared by a connection's data and error streams. Without a request ID header, it uses the
-// error stream's ID, because clients open the data stream immediately after the error stream.
+// requestID returns the ID that pairs a connection's data and error streams. If the request ID header is missing, it
+// returns the error stream's SPDY ID. For a data stream, that is the preceding client stream ID, because clients open
+// the error stream immediately before the data stream.
 func requestID(s *spdy.Stream) string {
 	if id := s.Headers().Get(portforward.PortForwardRequestIDHeader); id != "" {
 		return id

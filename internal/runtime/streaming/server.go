@@ -149,7 +149,8 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, session se
 	}
 }
 
-// serveLegacy delegates the connection to k8s.io/cri-streaming, using a URL that the library issues.
+// serveLegacy lets k8s.io/cri-streaming serve a client that uses an older protocol. That library accepts only its own
+// session URLs, so the request's URL is replaced with the result of the address callback.
 func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, address func() (string, error)) {
 	location, err := address()
 	if err == nil {

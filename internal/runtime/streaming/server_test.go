@@ -254,8 +254,8 @@ func TestTerminalSizes(t *testing.T) {
 	}
 }
 
-// An attach session ends with its client; a command that was started goes on.
-func TestClientGoes(t *testing.T) {
+// A client disconnect cancels an attach session, but an exec command keeps running.
+func TestClientDisconnects(t *testing.T) {
 	for name := range clients {
 		if name == "an old SPDY" {
 			continue // the library notices when it writes
@@ -311,7 +311,7 @@ func TestClientGoes(t *testing.T) {
 	}
 }
 
-func TestAddresses(t *testing.T) {
+func TestSessionURLs(t *testing.T) {
 	r := start(t, programs{"true": func(context.Context, io.Reader, io.Writer, io.Writer, <-chan server.TerminalSize) error { return nil }})
 	reply, err := r.GetExec(&runtimeapi.ExecRequest{Cmd: []string{"true"}, Stdout: true})
 	if err != nil {

@@ -25,10 +25,10 @@ import (
 // session is an exec or attach request that is ready to be connected to a client.
 type session struct {
 	stdin, stdout, stderr, tty bool
-	// run performs the exec or attach, and reports a nonzero exit code as a utilexec.ExitError. By default, a client
-	// disconnect does not cancel ctx.
+	// run performs the exec or attach, and reports a nonzero exit code as a utilexec.ExitError. A client disconnect
+	// cancels ctx only if withClient is set.
 	run func(ctx context.Context, in io.Reader, out, errOut io.WriteCloser, sizes <-chan remotecommand.TerminalSize) error
-	// withClient makes a client disconnect cancel run's context.
+	// If withClient is true, the session is cancelled when the client disconnects.
 	withClient bool
 	failed     string // message prefix for errors from run
 }

@@ -15,16 +15,16 @@ import (
 // Current returns the real user of this process.
 func Current() (*user.User, error) { return ByID(strconv.Itoa(os.Getuid())) }
 
-// ByID returns the user with a decimal ID.
+// ByID looks up a user by UID, given as a decimal string.
 func ByID(uid string) (*user.User, error) { return findUser(user.LookupId, uid) }
 
-// ByName returns the user with a login name.
+// ByName looks up a user by login name.
 func ByName(name string) (*user.User, error) { return findUser(user.Lookup, name) }
 
 func findUser(inFile func(string) (*user.User, error), key string) (*user.User, error) {
 	u, err := inFile(key)
-	// If the current user is not in /etc/passwd, os/user synthesizes an entry from the environment. Such an
-	// entry has an empty Name.
+	// If the current user is not in /etc/passwd, os/user makes up an entry from environment variables. Detect that case
+	// by the empty Name, and ask getent instead.
 	if err == nil && (u.Name != "" || u.Uid != strconv.Itoa(os.Getuid())) {
 		return u, nil
 	}
@@ -34,7 +34,7 @@ func findUser(inFile func(string) (*user.User, error), key string) (*user.User, 
 	return u, err
 }
 
-// GroupByID returns the group with a decimal ID.
+// GroupByID looks up a group by GID, given as a decimal string.
 func GroupByID(gid string) (*user.Group, error) {
 	g, err := user.LookupGroupId(gid)
 	if err == nil {

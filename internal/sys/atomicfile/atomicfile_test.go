@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestWriteReplacesAndLeavesNothingBeside(t *testing.T) {
+func TestWriteReplacesAndLeavesNoTemporaryFiles(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")
 	for _, want := range []string{"one", "two"} {
@@ -28,7 +28,7 @@ func TestWriteReplacesAndLeavesNothingBeside(t *testing.T) {
 	}
 }
 
-func TestWriteToAMissingFolderNamesThePath(t *testing.T) {
+func TestWriteToMissingDirectoryReportsPath(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "no", "f")
 	if err := Write(path, nil, 0o600); err == nil {
 		t.Fatal("want an error")

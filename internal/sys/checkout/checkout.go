@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// Root returns the nearest directory with a go.mod, at or above the working directory. go test runs each test in its
-// package's directory.
+// Root returns the root of the source tree: the nearest directory with a go.mod, at or above the working directory.
+// This works in tests because `go test` runs them in their package's directory.
 func Root() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package filelock takes advisory locks on files and directories, see flock(2). They are exclusive unless named shared.
+// Package filelock takes advisory locks on files and directories; see flock(2). Locks are exclusive, except for those
+// taken by LockShared and TryLockShared.
 //
 // A lock belongs to the open file. It is released when the last descriptor of that file is closed,
 // which includes copies that child processes have inherited.
@@ -34,8 +35,8 @@ func TryLockShared(f *os.File) error {
 	return translate(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB))
 }
 
-// TryLockByte locks the byte at offset or returns ErrLocked, without blocking. f must be open for writing. Byte locks
-// are independent of the locks on the whole file, see F_OFD_SETLK in fcntl(2).
+// TryLockByte locks the byte at offset or returns ErrLocked, without blocking. f must be open for writing. It uses
+// fcntl(2) F_OFD_SETLK, which does not conflict with flock(2) locks on the same file.
 func TryLockByte(f *os.File, offset int64) error {
 	return translate(unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Start: offset, Len: 1}))
 }
@@ -47,7 +48,8 @@ func translate(err error) error {
 	return err
 }
 
-// Wait locks f, or returns ErrLocked once ctx is canceled. It always tries at least once.
+// Wait blocks until it has locked f. If ctx is canceled first, it returns ErrLocked. It makes one attempt even if ctx
+// is already canceled.
 func Wait(ctx context.Context, f *os.File) error {
 	for {
 		if err := TryLock(f); !errors.Is(err, ErrLocked) {

@@ -6,8 +6,8 @@ package gcpause
 
 import _ "unsafe" // for go:linkname
 
-// setGCPercent is the runtime's implementation of debug.SetGCPercent. Importing runtime/debug would delay this package
-// until others have allocated over 2 MB, which sometimes starts a collection.
+// setGCPercent is debug.SetGCPercent, accessed without importing runtime/debug. The import would move this package
+// later in the initialization order. By then, other packages have allocated over 2 MB, which can trigger a collection.
 //
 //go:linkname setGCPercent runtime/debug.setGCPercent
 func setGCPercent(int32) int32

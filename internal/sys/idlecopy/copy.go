@@ -20,7 +20,7 @@ type Buffer struct {
 	large *[largeSize]byte
 }
 
-// Next returns the slice to read into. The slice is reused across reads.
+// Next returns the buffer to pass to the next Read call. The buffer is reused across reads.
 func (b *Buffer) Next() []byte {
 	if b.large != nil {
 		return b.large[:]

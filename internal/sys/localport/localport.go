@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Bind binds a port on both 127.0.0.1 and ::1, so that "localhost" reaches the same server in both IP families. It
-// fails if either bind fails, except on hosts without IPv6. Each socket is passed to the use callback, which must
-// duplicate the descriptor, as net.FileListener does.
+// Bind binds a port on both 127.0.0.1 and ::1, so that "localhost" reaches the same server over IPv4 and IPv6. Both
+// binds must succeed, unless the host has no IPv6. Bind passes each socket to the callback and then closes it, so the
+// callback must duplicate the descriptor, as net.FileListener does.
 func Bind(socket func(domain, typ int) (int, error), typ int, port uint16, use func(*os.File) error) error {
 	v4, err := bind(socket, typ, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port))
 	if err != nil {

@@ -40,8 +40,8 @@ func SetUp(path string) error {
 	return nil
 }
 
-// logOutput returns the log destination: the log file if `proa up` redirected standard error to it, both standard error
-// and the file if standard error is the journal, and otherwise standard error.
+// logOutput returns the log destination, which is stderr by default. If `proa up` redirected stderr to the log file at
+// path, logs go directly to that file. If stderr is the systemd journal, logs go to both the journal and the file.
 func logOutput(path string) (io.Writer, error) {
 	stderr, err := os.Stderr.Stat()
 	if err != nil {

@@ -15,11 +15,11 @@ const Seals = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_
 // Sealed returns a sealed memfd with the given content. The name appears in /proc.
 func Sealed(name string, content []byte) (*os.File, error) { return create(name, content, 0) }
 
-// Executable returns a sealed copy of a binary, to be started through /proc/self/fd. Any process that can open
-// /proc/PID/exe can still change the copy's mode and owner, so mutually untrusted processes must not share a copy.
+// Executable returns a sealed memfd with a copy of binary, to be executed through /proc/self/fd. Processes that do not
+// trust each other must not share a copy, because sealing does not prevent chmod or chown through /proc/PID/exe.
 func Executable(name string, binary []byte) (*os.File, error) {
 	f, err := create(name, binary, unix.MFD_EXEC)
-	if errors.Is(err, unix.EINVAL) { // before Linux 6.3 all memory files are executable
+	if errors.Is(err, unix.EINVAL) { // kernels before 6.3 neither support nor need MFD_EXEC
 		f, err = create(name, binary, 0)
 	}
 	if err != nil {

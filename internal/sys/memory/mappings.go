@@ -18,8 +18,8 @@ type mapping struct {
 	changed  bool   // the mapping has pages that are not file-backed
 }
 
-// ownMappings returns this process's memory mappings. If detailed is true, it reads smaps to set mapping.changed, which
-// makes the kernel walk every page.
+// ownMappings returns this process's memory mappings. If detailed is true, it also sets each mapping's changed field
+// from /proc/self/smaps. That is slower, because the kernel has to walk every page.
 func ownMappings(detailed bool) ([]mapping, error) {
 	path := "/proc/self/maps"
 	if detailed {

@@ -7,7 +7,7 @@ import (
 )
 
 // Relocations are in a read-only mapping of the file, but can't be read from it again.
-func TestProgramMappingsAreUnchangedPages(t *testing.T) {
+func TestBinaryMappingsAreUnchangedPages(t *testing.T) {
 	const smaps = `00400000-02054000 r--p 00000000 fe:00 1234 /opt/my tools/proa
 Size:              29008 kB
 Anonymous:             0 kB

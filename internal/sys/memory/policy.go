@@ -2,11 +2,12 @@ package memory
 
 import "time"
 
-// Policy decides when reclaiming is worth its cost. A garbage collection takes about a millisecond of CPU per live
-// megabyte, and releasing the binary's pages causes a few hundred minor page faults when work resumes.
+// Policy holds the thresholds for returning memory to the kernel, which has a cost. A garbage collection takes about 1
+// ms of CPU per MB of live heap. Releasing the executable's resident pages later causes a few hundred minor page
+// faults.
 type Policy struct {
-	// IdleBytes is the maximum allocation between two samples at which the process counts as idle. It allows for
-	// heartbeats, leases and watches.
+	// The process counts as idle if it allocates at most IdleBytes between two samples. Even an idle process allocates
+	// a little, for heartbeats, leases and watches.
 	IdleBytes uint64
 	// HeapBytes is the minimum number of bytes allocated between two heap reclaims.
 	HeapBytes uint64
@@ -17,7 +18,7 @@ type Policy struct {
 	// Headroom is how much garbage a small heap may accumulate before a collection. Too little causes many collections per
 	// second. Too much fragments the heap, because a page with even one live object cannot be released.
 	Headroom uint64
-	// LargeHeap is the live heap size above which more garbage is allowed while the process is busy.
+	// LargeHeap is the live heap size above which a busy process raises GOGC to collect garbage less often.
 	LargeHeap uint64
 }
 
@@ -26,8 +27,8 @@ func DefaultPolicy() Policy {
 	return Policy{IdleBytes: 2 << 20, HeapBytes: 8 << 20, BinaryBytes: 64 << 20, BinaryIdle: time.Minute, Headroom: 32 << 20, LargeHeap: 128 << 20}
 }
 
-// scaled returns p with its thresholds raised in proportion to the live heap size, in bytes. A large process allocates
-// more while idle, and its collections cost more.
+// scaled returns p with its thresholds raised in proportion to live, the live heap size in bytes. A process with a
+// large heap needs higher thresholds, because it allocates more while idle and its garbage collections cost more.
 func (p Policy) scaled(live uint64) Policy {
 	p.IdleBytes = max(p.IdleBytes, live/16)
 	p.HeapBytes = max(p.HeapBytes, live/2)
@@ -67,10 +68,9 @@ func decide(p Policy, s state, allocated uint64, now time.Time) (state, action) 
 	return s, a
 }
 
-// gcPercent returns the value for debug.SetGCPercent: Go's default if the live heap exceeds Headroom, and more for
-// a smaller heap. While the process is busy, a large heap may grow by the bytes allocated in the last interval,
-// because marking it many times per second would take a quarter of the CPU time. That growth stops when the heap
-// reaches limit/busyShare.
+// gcPercent returns the GOGC value for the given live heap size. The result is 100, with two exceptions. A small heap
+// may accumulate up to p.Headroom bytes of garbage. A large heap may grow by as much as was recently allocated, up to a
+// total of limit/busyShare; otherwise a busy process would spend a quarter of its CPU time on garbage collection.
 func gcPercent(p Policy, live, recently, limit uint64) int {
 	const byDefault, most, mostOfLarge = 100, 400, 300
 	live = max(live, 1)
@@ -81,5 +81,6 @@ func gcPercent(p Policy, live, recently, limit uint64) int {
 	return int(min(max(min(recently, room-min(room, live))*100/live, byDefault), mostOfLarge))
 }
 
-// busyShare limits the extra growth that gcPercent allows a busy heap: it stops at 1/busyShare of the memory limit.
+// busyShare caps the heap growth of a busy process: GOGC is raised only while the heap is below 1/busyShare of the
+// memory limit.
 const busyShare = 4

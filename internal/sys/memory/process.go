@@ -17,9 +17,9 @@ const LimitEnv = "PROA_MEMORY_LIMIT"
 // number without a unit.
 const minProcessLimit = 128 << 20
 
-// ProcessLimit returns the Resident size above which this process is considered to have runaway memory use. The default is
-// 4/3 of the heap limit or 80% of the available memory, whichever is larger. LimitEnv overrides the default and also
-// adjusts the heap limit, so call ProcessLimit after SetLimit.
+// ProcessLimit returns the resident memory size, in bytes, above which this process's memory use counts as runaway. The
+// default is 4/3 of the Go memory limit or 80% of the available memory, whichever is larger. If $PROA_MEMORY_LIMIT is
+// set, ProcessLimit returns that value and adjusts the Go memory limit to it. Call ProcessLimit after SetLimit.
 func ProcessLimit() (uint64, error) {
 	setting := os.Getenv(LimitEnv)
 	if setting == "" {
@@ -54,8 +54,8 @@ func Resident() uint64 {
 	return (resident - min(shared, resident)) * uint64(os.Getpagesize())
 }
 
-// OOMScoreAdjust is the server's oom_score_adj. The OOM killer picks BestEffort and Burstable pods before the server. It
-// picks the server before another host service only if the server's usage is higher by a quarter of total memory.
+// OOMScoreAdjust is the server's oom_score_adj. It makes the OOM killer choose BestEffort and Burstable pods before the
+// server. Compared with other host services, the server's memory usage is discounted by 25% of total memory.
 const OOMScoreAdjust = "-250"
 
 // AdjustOOMScore sets oom_score_adj to OOMScoreAdjust, unless the value is already nonzero or the process

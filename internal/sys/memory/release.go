@@ -10,9 +10,9 @@ import (
 
 // ReleaseHeap collects garbage and returns the free memory to the kernel.
 //
-// It disables transparent huge pages (THP) for the current mappings. On hosts with THP set to "always", such as Debian,
-// khugepaged would otherwise undo the release by filling any 2 MiB range that has one page in use. PR_SET_THP_DISABLE
-// is not used, so that later mappings and child processes still get huge pages.
+// ReleaseHeap also disables transparent huge pages (THP) for the existing mappings. Where THP is set to "always", as on
+// Debian, khugepaged would otherwise turn partly used 2 MiB ranges into huge pages and so take the memory back. It uses
+// madvise rather than PR_SET_THP_DISABLE, so that later mappings and child processes still get huge pages.
 func ReleaseHeap() error {
 	list, err := ownMappings(false)
 	for _, m := range list {
@@ -50,6 +50,6 @@ func ReleaseBinary() error {
 	return nil
 }
 
-// isUnchanged reports whether all pages of the mapping can be reloaded from the file. This excludes writable data, and
-// read-only pages to which the dynamic linker applied relocations.
+// isUnchanged reports whether all pages of the mapping can be reloaded from file. It returns false if the mapping is
+// writable or has modified pages, such as those relocated by the dynamic linker.
 func (m mapping) isUnchanged(file string) bool { return m.file == file && !m.writable && !m.changed }

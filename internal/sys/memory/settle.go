@@ -8,8 +8,8 @@ import (
 // settleTime is how long the components stay busy after the node is Ready, filling caches and producing garbage.
 const settleTime = 3 * time.Second
 
-// Reclaim returns unused memory to the kernel, once startup has settled and then
-// whenever the process is idle, until ctx is cancelled.
+// Reclaim returns unused memory to the kernel shortly after startup, and again whenever the process becomes idle. It
+// runs until ctx is cancelled.
 func Reclaim(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

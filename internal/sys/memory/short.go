@@ -6,8 +6,8 @@ import (
 	"runtime/metrics"
 )
 
-// shortShare is the percentage of the memory limit above which live data makes the garbage collector run
-// almost continuously.
+// shortShare is the low-memory threshold, as a percentage of the Go memory limit. If the live heap exceeds it, the
+// garbage collector runs almost continuously.
 const shortShare = 75
 
 // Short reports whether the process is low on memory: live data exceeds shortShare percent of the Go memory limit.

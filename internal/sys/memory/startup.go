@@ -9,8 +9,8 @@ import (
 // startupGCPercent is the value of GOGC during startup.
 const startupGCPercent = 400
 
-// maxRelaxed limits how long startupGCPercent applies. A longer startup is loading a large cluster, whose heap must not
-// grow fivefold.
+// maxRelaxed limits how long GOGC stays raised during startup. If startup takes longer, the cluster is large, and
+// letting the heap grow to five times the live data would use too much memory.
 const maxRelaxed = 2 * time.Second
 
 // RelaxGC makes garbage collections less frequent until restore is called, and for at most maxRelaxed. It is meant for

@@ -1,8 +1,8 @@
 // Package mountns provides a nearly empty ("bare") mount namespace, from which sandbox and container namespaces are
 // cloned.
 //
-// A new mount namespace starts with a copy of its creator's mounts, and each pod adds six mounts to the host. Copying and
-// then unmounting them would slow down pod startup as the number of pods grows.
+// Cloning the host's mount namespace would get slower with every pod: each pod adds six mounts to the host, and all of
+// them would have to be copied and then unmounted.
 package mountns
 
 import (
@@ -15,12 +15,13 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Spare is an empty directory for use as a mount point in the minimal namespace (see JoinBare), which otherwise has only
-// the host's /proc and /dev/null.
+// Spare is an empty directory that callers of JoinBare can use as a mount point. Apart from it, JoinBare's mount
+// namespace contains only the host's /proc and /dev/null.
 const Spare = "/spare"
 
-// JoinBare moves the calling thread into a shared, nearly empty mount namespace. The thread or its child must unshare the
-// namespace before mounting anything. The thread must not be reused afterward, which osthread.Do guarantees.
+// JoinBare moves the calling thread into a nearly empty mount namespace. All callers share that namespace, so the
+// thread or its child process must unshare it before mounting anything. Call JoinBare inside osthread.Do, because the
+// thread must not be reused.
 func JoinBare() error {
 	b, err := bare()
 	if err == nil {
@@ -113,7 +114,8 @@ func fill(root string) error {
 	return nil
 }
 
-// makeReadOnly remounts a bind mount read-only. It keeps the other flags, which a user namespace may not clear.
+// makeReadOnly remounts a bind mount read-only. It preserves nosuid, nodev and noexec, because clearing them is not
+// permitted in a user namespace.
 func makeReadOnly(path string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(path, &fs); err != nil {

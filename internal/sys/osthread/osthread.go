@@ -15,8 +15,8 @@ func Do(f func() error) error {
 			done <- f()
 			return
 		}
-		// Do not run f on the main thread: that thread cannot exit, and /proc/self shows its namespaces. Keeping the main
-		// thread locked forces the recursive call onto another thread.
+		// This is the main thread, which must not run f: it cannot be discarded, and changing its namespaces would
+		// affect /proc/self. Retry while keeping it locked, which forces the retry onto another thread.
 		defer runtime.UnlockOSThread()
 		done <- Do(f)
 	}()

@@ -22,8 +22,8 @@ func readProcess(pid int) (Process, error) {
 	return Process{p, pid}, err
 }
 
-// Caller returns the process that invoked proa. It skips wrappers such as sudo, and subshells, which exit when their
-// script line finishes.
+// Caller returns the process that invoked proa. It skips wrappers such as sudo. It also skips subshells, because they
+// exit sooner than the script that started them.
 func Caller() (Process, error) {
 	child := os.Getpid()
 	p, err := readProcess(os.Getppid())
@@ -37,8 +37,8 @@ func Caller() (Process, error) {
 		}
 		child, p = p.PID, parent
 	}
-	// PID 1 can be the real caller in a container, but it also adopts orphans. Accept it only if it is
-	// in the same session.
+	// A parent PID of 1 can mean that the caller has exited, or that the caller is a container's init process. Treat
+	// PID 1 as the caller only if it is in the same session as its child.
 	if err != nil || p.PID < 1 || !sameSession(child, p.PID) {
 		return Process{}, errors.New("the process that the cluster's lifetime is tied to has already exited")
 	}

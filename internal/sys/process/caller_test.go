@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTheCallerMayBeProcessOne(t *testing.T) {
+func TestCallerMayBePID1(t *testing.T) {
 	const inside = "PROA_TEST_CALLER"
 	if os.Getenv(inside) != "" {
 		if p, err := Caller(); err != nil || p.PID != 1 {

@@ -1,3 +1,3 @@
-// Package process inspects this process and related ones: the caller, the executable, inherited
+// Package process provides helpers for finding the current process's executable and parent, and for handling inherited
 // descriptors and exit codes.
 package process

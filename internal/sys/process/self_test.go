@@ -22,8 +22,8 @@ func TestArgumentsOfARunningProcess(t *testing.T) {
 	}
 }
 
-// TestOlderKernelsCloseDescriptors checks that descriptors inherited from the shell do not leak into the server.
-func TestOlderKernelsCloseDescriptors(t *testing.T) {
+// TestCloseOnExec checks that descriptors inherited from the shell do not leak into the server.
+func TestCloseOnExec(t *testing.T) {
 	inherited, err := unix.Dup(0)
 	if err != nil {
 		t.Fatal(err)

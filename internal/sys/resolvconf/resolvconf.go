@@ -17,9 +17,9 @@ const (
 // returns systemd-resolved's list of upstream servers.
 func Find(path string) string { return find(path, resolvedServers) }
 
-// Watched returns the path of the resolv.conf to watch for changes. If the file at path names only systemd-resolved's
-// stub, the result is systemd-resolved's file of upstream servers. Unlike Find, Watched returns that file even if it
-// lists no servers yet, as on an offline host.
+// Watched returns the resolv.conf to watch for changes. This is normally path. If path lists only the systemd-resolved
+// stub, Watched returns systemd-resolved's upstream resolv.conf instead. Unlike Find, it does so even if that file has
+// no servers yet, as on an offline host.
 func Watched(path string) string {
 	if _, err := os.Stat(resolvedServers); err == nil && slices.Equal(servers(path), []string{resolvedAddress}) {
 		return resolvedServers

@@ -21,7 +21,9 @@ func ContainerLabel() (string, error) {
 	if err != nil || process == "" {
 		return "", err
 	}
-	if errors.Is(selinux.SecurityCheckContext(process), unix.EINVAL) { // EINVAL means an undefined label; other errors must not disable confinement
+	// Only EINVAL means that the policy does not define the label. On any other error, keep the label, so that
+	// containers stay confined.
+	if errors.Is(selinux.SecurityCheckContext(process), unix.EINVAL) {
 		return "", nil
 	}
 	return process, nil

@@ -40,8 +40,8 @@ const (
 	User   Manager = "--user"   // the current user's instance
 )
 
-// UserManages reports whether the user has a systemd user instance. Unlike Manages, it also works inside rootless
-// namespaces.
+// UserManages reports whether `systemd --user` is running for the current user. Unlike the Manages function, it also
+// works inside the namespaces of a rootless cluster.
 func UserManages() bool {
 	dir := os.Getenv("XDG_RUNTIME_DIR")
 	if dir == "" {

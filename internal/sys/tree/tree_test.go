@@ -114,7 +114,7 @@ func TestOnlyPurgeEntersMounts(t *testing.T) {
 	}
 }
 
-func TestMakePrivateClosesAnExistingDirectory(t *testing.T) {
+func TestMakePrivateRestrictsExistingDirectory(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.Chmod(dir, 0o755))
 	must(t, MakePrivate(dir))

@@ -43,7 +43,8 @@ func (e Entry) Handle() (*os.File, error) {
 }
 
 // Walk calls visit for every entry in the tree at root in post-order, ending with root itself. It skips mounts below
-// root and entries that no longer exist, including root. Errors do not stop the walk; the first error is returned.
+// root and entries that disappear during the walk. A missing root is not an error. Walk continues after errors and
+// returns the first one.
 func Walk(ctx context.Context, root string, visit func(Entry) error) error {
 	w := walker{visit: visit, enterRootMount: true}
 	return w.run(ctx, root)
@@ -54,8 +55,8 @@ type walker struct {
 	visit func(Entry) error
 	// enterRootMount allows root to be a mount point. enterMounts also allows crossing mount points below root.
 	enterRootMount, enterMounts bool
-	// removes is set when the walk deletes the tree. Skipped mounts are then reported as EXDEV, and unreadable directories
-	// are still visited, because they can be removed if empty.
+	// removes is true if the walk deletes the tree. In that mode, skipping a mount point is an error (EXDEV).
+	// Unreadable directories are still passed to visit, because an empty one can be removed without reading it.
 	removes bool
 
 	stack []level // stack[0] is the parent of root
@@ -121,9 +122,9 @@ func (w *walker) add(name string) {
 	}
 }
 
-// openOrVisit opens an entry of the current directory if it is a directory to descend into. Otherwise it visits or
-// skips the entry and returns nil. O_DIRECTORY avoids opening devices and FIFOs, and RESOLVE_NO_XDEV detects a mount
-// without accessing its file system, which could hang.
+// openOrVisit opens and returns the named entry if it is a directory that the walk should enter. Otherwise it returns
+// nil, after calling w.visit if the entry is a file. O_DIRECTORY avoids opening devices and FIFOs. RESOLVE_NO_XDEV
+// detects a mount point without accessing the mounted file system, which could hang.
 func (w *walker) openOrVisit(name string) *os.File {
 	parent := int(w.top().dir.Fd())
 	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_XDEV}
@@ -176,7 +177,7 @@ func (w *walker) descend(ctx context.Context, name string) {
 // errMoved reports that part of the tree was skipped because a directory was moved.
 var errMoved = errors.New("directory was moved during the walk")
 
-// ascend leaves the current directory and visits it.
+// ascend returns to the parent directory, and then calls w.visit for the directory that it just left.
 func (w *walker) ascend() {
 	child := *w.top()
 	defer child.dir.Close()

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 )
 
-// Listen listens on a socket at path that is never more permissive than mode 0600: it is created in a private directory
-// and then renamed. It replaces a stale socket. Closing the listener does not remove the file, which may belong to the
-// next process by then.
+// Listen listens on a Unix socket with mode 0600 at path, replacing any stale socket. The socket is created in a
+// private directory and then renamed, so that other users never have access. Closing the listener does not remove the
+// file, because another process may have replaced it by then.
 func Listen(path string) (net.Listener, error) {
 	l, err := listen(path)
 	if err != nil {

@@ -20,16 +20,17 @@ func (u *User) anchorPaths() (inCache, inStore string) {
 	return filepath.Join(u.dir, anchorFile), filepath.Join(u.root, fmt.Sprint("cache-anchor-", st.Ino))
 }
 
-// addAnchor creates the anchor, a hard link that tells the cache that the image store still exists. A renamed store keeps
-// its old anchor until renewAnchor runs.
+// addAnchor hard-links an empty file (the anchor) between the cache and the image store. The link count tells the cache
+// that the store still exists. An existing anchor is not replaced; see renewAnchor.
 func (u *User) addAnchor() {
 	inCache, inStore := u.anchorPaths()
 	_ = unix.Mknod(inCache, unix.S_IFREG|0o600, 0)
 	_ = os.Link(inCache, inStore)
 }
 
-// renewAnchor recreates the anchor (the hard link between store and cache) after the store was renamed. That lets the
-// cache drop the layer references recorded under the old path, so u must already reference all of the store's layers.
+// renewAnchor replaces the hard link between the image store and the cache after the store was renamed. Without the old
+// link, the cache may drop the layer references recorded under the store's old path. The caller must therefore first
+// reference all of the store's layers through u.
 func (u *User) renewAnchor() {
 	if isAnchored(u.dir) {
 		return

@@ -24,8 +24,9 @@ import (
 //	for each layer: a line with a savedLayer, an OCI layer archive, and a line with the SHA-256 of both
 //	archiveEnd
 //
-// The checksum is needed because a diff ID cannot be computed from unpacked files. It detects corruption, not forgery.
-// Nothing is compressed, since CI systems compress their caches.
+// Each layer needs a checksum in the archive, because its diff ID cannot be recomputed from the unpacked files. The
+// checksum detects corruption, but not tampering. The archive is not compressed, since CI systems compress their
+// caches.
 const (
 	archiveStart = "proa image cache, format 1\n"
 	archiveEnd   = "end\n"
@@ -158,7 +159,7 @@ func (c *Cache) restoreLayer(ctx context.Context, r *bufio.Reader, header string
 	}
 	for origin, proof := range saved.Proofs {
 		if originPattern.MatchString(origin) {
-			// Ignore errors: without the access proof, a later pull just downloads the layer again.
+			// Ignore errors: if the layer's origin is not recorded, a later pull just downloads the layer again.
 			_ = c.addProof(Name(saved.ChainID), origin, proof)
 		}
 	}

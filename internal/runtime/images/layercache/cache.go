@@ -30,8 +30,9 @@ const (
 // ErrMissing means that the cache does not have a layer.
 var ErrMissing = errors.New("the layer is not in the image cache")
 
-// Layer describes a cached layer, identified by ChainID and Parent together. ChainID alone could be forged: a base
-// layer's chain ID equals its diff ID, and an image can claim any diff ID.
+// Layer describes a cached layer. It is identified by both ChainID and Parent, because ChainID alone can be forged. A
+// base layer's chain ID is simply its diff ID, so a malicious image could declare another layer's chain ID as the diff
+// ID of its base layer.
 type Layer struct {
 	ChainID string `json:"chainID"`
 	Parent  string `json:"parent,omitempty"` // chain ID
@@ -39,8 +40,8 @@ type Layer struct {
 	Inodes  int64  `json:"inodes"`
 }
 
-// Name returns the name of a layer's directory. It is short, because the paths of 128 layers must fit into one page of
-// mount options.
+// Name returns the name of a layer's directory. The name is short, because an overlayfs mount lists up to 128 layer
+// paths in its options, which the kernel limits to one memory page.
 func Name(chainID string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(chainID))) }
 
 // Cache is a directory of layers. All methods are safe for concurrent use, also by several processes.
@@ -55,7 +56,7 @@ type Cache struct {
 // New returns the cache in dir. The directory is created on first use.
 func New(dir string) *Cache { return &Cache{dir: dir, locked: make(chan struct{}, 1)} }
 
-// Split is the inverse of Files: it returns the cache directory and the layer name in path.
+// Split splits a path returned by Cache.Files into the cache directory and the layer name.
 func Split(path string) (dir, name string) {
 	return filepath.Join(path, "..", "..", ".."), filepath.Base(filepath.Dir(path))
 }
@@ -159,7 +160,8 @@ func (c *Cache) read(name string) (l Layer, err error) {
 	return l, nil
 }
 
-// has returns ErrMissing for a layer that is absent, or that an interrupted `rm -r` has left incomplete.
+// has checks that the named layer is cached. It returns ErrMissing if the layer is absent or incomplete, for example
+// after an interrupted `rm -r`.
 func (c *Cache) has(name string) error {
 	for _, file := range []string{layerFile, filesDir} {
 		if _, err := os.Lstat(filepath.Join(c.entry(name), file)); errors.Is(err, fs.ErrNotExist) {
@@ -171,15 +173,15 @@ func (c *Cache) has(name string) error {
 	return nil
 }
 
-// Proof returns the fingerprint that AddProof recorded when the layer was downloaded from origin, or "" if there is
-// none.
+// Proof returns the fingerprint of the layer's blob as it was downloaded from origin, or "" if none was recorded. See
+// AddProof.
 func (c *Cache) Proof(chainID, origin string) string {
 	proof, _ := os.ReadFile(filepath.Join(c.entry(Name(chainID)), originsDir, originName(origin)))
 	return string(proof)
 }
 
-// AddProof records that a layer was downloaded from origin. The proof argument is a fingerprint of the blob, with which
-// later pulls check that origin still serves it. The record may be lost in a crash.
+// AddProof records that a layer was downloaded from origin, along with a fingerprint (proof) of the blob. Later pulls
+// use the fingerprint to check that origin still serves the blob. The record may be lost in a crash.
 func (c *Cache) AddProof(chainID, origin, proof string) error {
 	return c.addProof(Name(chainID), originName(origin), proof)
 }

@@ -68,7 +68,7 @@ func TestEvictable(t *testing.T) {
 	}
 }
 
-func TestAStoreThatIsOutOfSightKeepsItsLayersForADay(t *testing.T) {
+func TestMissingStoreKeepsItsLayersForADay(t *testing.T) {
 	c := newCache(t)
 	u := publish(t, c, "a", func(string) {})
 	must(t, os.Remove(filepath.Join(u.dir, anchorFile))) // as on another file system

@@ -31,9 +31,9 @@ type unusedLayer struct {
 	lastUsed time.Time
 }
 
-// evictable returns the unused layers to delete, least recently used first. Besides enforcing the age and size limits,
-// it evicts until 20% of the disk or 8 GiB is free, whichever is less, so that unused layers do not trigger the node's
-// image garbage collection.
+// evictable returns the unused layers to delete, least recently used first. It enforces maxUnusedAge and
+// maxUnusedBytes. It also tries to keep 20% of the disk (at most 8 GiB) free, so that unused layers do not trigger the
+// node's image garbage collection.
 func evictable(unused []unusedLayer, diskSize, diskFree int64, now time.Time) (evict []string) {
 	unused = slices.SortedFunc(slices.Values(unused), func(a, b unusedLayer) int { return a.lastUsed.Compare(b.lastUsed) })
 	var total int64
@@ -58,9 +58,9 @@ func (c *Cache) Prune(ctx context.Context) error {
 	return c.collect(ctx, true, func() ([]string, error) { return nil, nil })
 }
 
-// collect garbage collects the cache. It first runs the change callback under the cache lock, then deletes files left
-// by crashed processes. If all is true, it also deletes every unused layer. Otherwise it deletes only the unused layers
-// that the callback returned or that exceed the cache's limits (see evictable).
+// collect runs the change callback under the cache lock, and then garbage collects the cache. It deletes files left by
+// crashed processes, unused layers that the callback reports as dropped, and unused layers that exceed the age or size
+// limits. If all is true, it deletes every unused layer.
 func (c *Cache) collect(ctx context.Context, all bool, change func() (dropped []string, err error)) error {
 	var t trash
 	err := c.locking(ctx, func() error {
@@ -92,7 +92,7 @@ func (c *Cache) chooseEvictions(unused, dropped []string) ([]string, error) {
 	if err := unix.Statfs(c.dir, &disk); err != nil {
 		return nil, &fs.PathError{Op: "statfs", Path: c.dir, Err: err}
 	}
-	// Evict all unused layers below 10% free inodes, before the node starts evicting pods at 5%.
+	// If less than 10% of the inodes are free, evict all unused layers. At 5%, the node would start evicting pods.
 	if disk.Ffree < disk.Files/10 {
 		return unused, nil
 	}
@@ -140,7 +140,7 @@ func (c *Cache) forgetMissingUsers() error {
 // trash collects directories while the cache is locked, to delete them afterwards.
 type trash []scratch
 
-// add removes a layer from the cache, unless it is missing or being saved.
+// add moves a layer from the cache to the trash. It does nothing if the layer is missing or Save is archiving it.
 func (t *trash) add(c *Cache, name string) error {
 	s, err := lockScratch(c.entry(name))
 	if errors.Is(err, filelock.ErrLocked) || errors.Is(err, fs.ErrNotExist) {
@@ -169,8 +169,8 @@ func (t *trash) addAbandoned(c *Cache) error {
 	return err
 }
 
-// empty deletes the collected directories. It first flushes their renames, so that a power failure cannot restore a
-// partly deleted layer.
+// empty deletes the directories in the trash. It first syncs the renames that moved them there, so that a partly
+// deleted layer cannot reappear in the cache after a power failure.
 func (t *trash) empty(c *Cache) (err error) {
 	if len(*t) == 0 {
 		return nil

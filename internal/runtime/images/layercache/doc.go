@@ -14,8 +14,9 @@
 // flushed before a layer is added, and deleted only after its removal is flushed, so after a crash every layer is either
 // complete or absent.
 //
-// A layer is never deleted while a store holds it. It is deleted immediately when the last store stops using it. When a
-// whole store is deleted, its layers are kept for future clusters, subject to age and size limits (see evictable).
+// A layer is never deleted while an image store references it, and is normally deleted as soon as the last reference is
+// dropped. The exception is the deletion of a whole store: its layers stay cached for future clusters, subject to age
+// and size limits (see evictable).
 //
 // The cache neither verifies layers nor controls access to them. The image store does both.
 package layercache

@@ -16,12 +16,12 @@ const (
 	// Off disables the cache, so each store keeps its own layers.
 	Off = "off"
 
-	// formatDir is the subdirectory of the selected directory that holds the cache. Using a subdirectory leaves the
-	// selected directory's mode and other files untouched.
+	// formatDir is the subdirectory in which the cache keeps its files. Using a subdirectory avoids changing the mode
+	// or other contents of the directory that the user configured.
 	formatDir = "v1"
 )
 
-// Setting selects a store's cache. The zero value selects no cache for new layers.
+// Setting specifies which layer cache an image store uses. With the zero value, new layers are not cached.
 type Setting struct {
 	Selected string // a directory, Off or ""
 	Default  string // a directory or ""
@@ -45,8 +45,8 @@ func (s Setting) Host() (*Cache, error) {
 // Choose returns the cache in which the image store at root should unpack new layers, or nil if the store should not
 // use a cache. It creates no files.
 //
-// The default cache is used only if the store is on tmpfs or on the cache's file system, because the node monitors disk
-// usage only on the store's file system.
+// The default cache is skipped if it is on a different file system than the image store, because the node would not
+// monitor the cache's disk usage. As an exception, a store on tmpfs may always use the default cache.
 func (s Setting) Choose(root string) (*Cache, error) {
 	if s.Selected == Off {
 		return nil, nil

@@ -19,13 +19,13 @@ import (
 const (
 	rootLink    = "root"
 	anchorFile  = "anchor"
-	parentsFile = "parents" // the userID of each directory above the store
+	parentsFile = "parents" // identifies the image store's ancestor directories; see wasDeleted
 	missingFile = "missing" // its mtime records when the store was first found missing
 )
 
-// User represents an image store that uses the cache. Its layer references are files in the cache, so they protect the
-// layers even while the store is closed. The files are not synced: only a power failure can lose them, and that also
-// stops every container that uses the layers.
+// User represents an image store that uses the cache. Each of its layer references is a file in the cache, so the
+// layers are protected from deletion even while the store is closed. These files need no fsync: only a power failure
+// can lose them, and then no container is using the layers anymore.
 type User struct {
 	cache *Cache
 	root  string
@@ -33,7 +33,7 @@ type User struct {
 	mu    sync.Mutex // held while references are dropped
 }
 
-// User returns the handle through which the image store in the directory root references cached layers.
+// User returns a handle that an image store uses to reference cached layers. root is the store's directory.
 func (c *Cache) User(root string) (*User, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -52,8 +52,8 @@ func (c *Cache) User(root string) (*User, error) {
 // Cache returns the cache that u belongs to.
 func (u *User) Cache() *Cache { return u.cache }
 
-// userID hashes a directory's device, inode and path. This distinguishes stores that use the same path at different
-// times or in different mount namespaces.
+// userID returns the ID of the image store at root: a hash of the directory's device, inode and path. The path alone is
+// not unique, because it can be reused later or in another mount namespace.
 func userID(root string) (string, error) {
 	info, err := os.Stat(root)
 	if err != nil {
@@ -63,8 +63,8 @@ func userID(root string) (string, error) {
 	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%d %d %s", st.Dev, st.Ino, root))), nil
 }
 
-// Hold protects a layer from deletion until Sync releases it. Hold returns ErrMissing if the layer is not cached, and
-// takes only microseconds if the layer is already held.
+// Hold protects a layer from deletion until a later Sync finds it unused. It returns ErrMissing if the layer is not
+// cached. Calling Hold again for the same layer takes only microseconds.
 func (u *User) Hold(ctx context.Context, chainID string) error {
 	if u.cache.Check() != nil {
 		return ErrMissing
@@ -116,12 +116,12 @@ func (u *User) addReferences(layers []string) error {
 	return nil
 }
 
-// Sync sets the image store's references to exactly the layers that inUse returns. It deletes released layers that no
-// other store holds, and garbage collects the cache. inUse must already list a layer when Hold or Publish is called for
-// it.
+// Sync updates the image store's layer references to match the result of inUse, and garbage collects the cache. A layer
+// that loses its last reference is deleted. Callers must add a layer to inUse's result before calling Hold or Publish
+// for that layer.
 //
-// A running store must call Sync regularly. Otherwise a process that cannot see the store's directory eventually
-// releases its layers.
+// An open image store must call Sync regularly to show that it still exists. Otherwise another process that cannot see
+// the store's directory eventually assumes that the store was deleted, and drops its layer references.
 func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 	return u.cache.collect(ctx, false, func() (dropped []string, err error) {
 		u.mu.Lock()
@@ -130,7 +130,8 @@ func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 		if err != nil {
 			return nil, err
 		}
-		// If the store was moved or deleted, fail and keep its references, because containers may still be running.
+		// Fail if the image store was moved or deleted. Its layer references must stay, because running containers may
+		// still use the layers.
 		if id, _ := userID(u.root); id != filepath.Base(u.dir) {
 			return nil, fmt.Errorf("%s was moved or deleted while in use", u.root)
 		}
@@ -203,7 +204,8 @@ func wasDeleted(dir, root string) bool {
 	return len(ids) > 0 && slices.Contains(strings.Fields(string(recorded)), ids[0])
 }
 
-// isGone reports whether the store that owns the User directory dir was deleted or has been missing for missingGrace.
+// isGone reports whether an image store was deleted or has been missing for longer than missingGrace. dir is the
+// store's metadata directory in the cache.
 func isGone(dir string) bool {
 	marker := filepath.Join(dir, missingFile)
 	root, _ := os.Readlink(filepath.Join(dir, rootLink))

@@ -16,7 +16,8 @@ const (
 	opaqueMark = ".wh..wh..opq"
 )
 
-// opaqueXattr returns the xattr that marks an opaque directory for overlayfs. A user namespace cannot set trusted xattrs.
+// opaqueXattr returns the name of the xattr that marks an overlayfs directory as opaque. In a user namespace it returns
+// the user.* variant, because trusted.* xattrs cannot be set there.
 func opaqueXattr() string {
 	if userns.RunningInUserNS() {
 		return "user.overlay.opaque"

@@ -24,8 +24,8 @@ const (
 	claimPoll    = 20 * time.Millisecond
 )
 
-// Claim takes a cross-process lock for downloading a layer and holds it until release is called. The lock only avoids
-// duplicate work, so Claim proceeds without it after claimTimeout.
+// Claim takes a lock that keeps other processes from downloading the same layer, until release is called. The lock is
+// only an optimization, so if it is still unavailable after claimTimeout, Claim succeeds without it.
 func (c *Cache) Claim(ctx context.Context, chainID string) (release func(), err error) {
 	if err := c.Create(); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ type Work struct {
 	scratch
 }
 
-// Begin creates an empty temporary directory in which to unpack a layer for u.
+// Begin starts adding a layer to the cache by creating an empty temporary directory to unpack it into.
 func (u *User) Begin(ctx context.Context) (*Work, error) { return u.cache.begin(ctx, u) }
 
 func (c *Cache) begin(ctx context.Context, u *User) (*Work, error) {
@@ -128,8 +128,8 @@ func (w *Work) Publish(ctx context.Context, chainID, parent string) (Layer, erro
 		return Layer{}, err
 	}
 	if !c.NoSync {
-		// Use a descriptor that was opened before the writes. With a newer descriptor, syncfs would miss a write error
-		// that another flush has already reported.
+		// Call syncfs on w.lock, which was opened before the layer was written. A newly opened descriptor would miss
+		// any write error that the kernel has already reported to another syncfs caller.
 		if err := unix.Syncfs(int(w.lock.Fd())); err != nil {
 			return Layer{}, fmt.Errorf("flush %s: %w", c.dir, err)
 		}

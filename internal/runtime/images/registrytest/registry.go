@@ -116,8 +116,8 @@ func (r *Registry) configure() error {
 	return os.WriteFile(filepath.Join(r.dir, "config.yml"), []byte(config), 0o600)
 }
 
-// start runs the registry so that it dies with this process. The parent-death signal is tied to a thread, so one thread
-// stays locked for it.
+// start starts the registry with Pdeathsig, so that it dies with this process. The kernel sends that signal when the
+// parent thread exits, so a goroutine stays locked to the thread until the registry exits.
 func (r *Registry) start() error {
 	r.cmd = exec.Command("docker-registry", "serve", filepath.Join(r.dir, "config.yml"))
 	r.cmd.Stdout, r.cmd.Stderr = &r.log, &r.log

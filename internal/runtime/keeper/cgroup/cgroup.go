@@ -112,8 +112,8 @@ func (h Hierarchies) Join(path string, pid int) error {
 		}
 		err := write(dir, "cgroup.procs", strconv.Itoa(pid))
 		if errors.Is(err, fs.ErrPermission) && h.Unified == "" && userns.RunningInUserNS() {
-			// On cgroup v1, only the host's root can move other users' processes, such as pause. Leave the process in
-			// its parent's cgroup; its resource usage is negligible.
+			// On cgroup v1, only root on the host can move another user's process, and pause runs as another user. In a
+			// user namespace, leave pause in the cgroup that it inherited; its resource usage is negligible.
 			continue
 		}
 		if err != nil {

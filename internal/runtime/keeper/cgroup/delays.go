@@ -18,10 +18,9 @@ var mountFlags = []string{
 	favorDynmods, "nsdelegate", "memory_localevents", "memory_recursiveprot", "memory_hugetlb_accounting", "pids_localevents",
 }
 
-// AvoidDelays makes the kernel move processes between cgroups without delay. Since Linux 6.0, the first move after an
-// idle period waits about 10 ms for an RCU grace period, in every hierarchy, which doubles a pod's startup time. Earlier
-// kernels never waited. The favordynmods option removes the wait host-wide until reboot. Without cgroup v2, AvoidDelays
-// does nothing.
+// AvoidDelays speeds up moving processes between cgroups by enabling the favordynmods mount option. Since Linux 6.0,
+// the first move after an idle period otherwise waits about 10 ms, in any hierarchy, for an RCU grace period, which doubles
+// a pod's startup time. The option applies host-wide until reboot. Without cgroup v2, AvoidDelays does nothing.
 func AvoidDelays() error {
 	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
@@ -34,7 +33,7 @@ func AvoidDelays() error {
 	// Creating a cgroup2 mount, even a detached one, sets the flags for all cgroup v2 mounts and also affects cgroup v1.
 	fd, err := unix.Fsopen("cgroup2", unix.FSOPEN_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) {
-		return nil // the kernel predates the delay
+		return nil // kernels without fsopen(2) already move processes between cgroups quickly
 	}
 	if err != nil {
 		return fmt.Errorf("open cgroup2: %w", err)
@@ -43,7 +42,7 @@ func AvoidDelays() error {
 	for _, flag := range flags {
 		err := unix.FsconfigSetFlag(fd, flag)
 		if flag == favorDynmods && errors.Is(err, unix.EINVAL) {
-			return nil // the kernel predates the delay
+			return nil // kernels before 6.0 neither support nor need favordynmods
 		}
 		if err != nil {
 			return fmt.Errorf("set %s of cgroup2: %w", flag, err)
@@ -55,8 +54,9 @@ func AvoidDelays() error {
 	return nil
 }
 
-// flagsWithoutDelays returns the current cgroup v2 mount flags plus favorDynmods, or nil if that flag is already set or
-// cgroup v2 is not mounted. An unknown flag is an error, because the new mount would clear it.
+// flagsWithoutDelays returns the current cgroup v2 mount flags with favordynmods added. It returns nil if that flag is
+// already set or cgroup v2 is not mounted. It fails on an unrecognized flag, because mounting cgroup v2 without that
+// flag would clear it host-wide.
 func flagsWithoutDelays(mounts []*mountinfo.Info) (flags []string, err error) {
 	for _, m := range mounts {
 		if m.FSType != "cgroup2" {

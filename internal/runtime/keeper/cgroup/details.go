@@ -38,8 +38,8 @@ type HugeUsage struct {
 	Usage, Max uint64
 }
 
-// Details reads the metrics of a cgroup. It reads the open descriptors of every process, which is too slow to be done
-// every second.
+// Details returns the extended metrics of a cgroup. It is too slow to call every second, because it lists the open
+// descriptors of every process.
 func (h Hierarchies) Details(path string) Details {
 	var d Details
 	if h.Unified != "" {
@@ -166,7 +166,8 @@ func (t deviceTable) readV2(file string) {
 	}
 }
 
-// hugePages reads hugetlb.<size>.<file> for every size that the kernel has.
+// hugePages returns a cgroup's huge page usage for each page size. The usage and most arguments are the suffixes of the
+// hugetlb.<size>.* files that hold the current and maximum usage.
 func hugePages(dir, usage, most string) []HugeUsage {
 	files, err := filepath.Glob(filepath.Join(dir, "hugetlb.*."+usage))
 	if err != nil {

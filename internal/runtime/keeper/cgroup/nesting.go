@@ -15,11 +15,14 @@ import (
 // initGroup is the child cgroup into which EnableNesting moves processes. Docker-in-Docker images use the same name.
 const initGroup = "init"
 
-// EnableNesting prepares the cgroup at root, the mount point of a cgroup namespace, for children with resource limits.
-// cgroup v2 delegates controllers to children only while the cgroup itself has no processes ("no internal processes",
-// cgroups(7)). In a container without an init system all processes are in that cgroup, so EnableNesting moves them into
-// a child. It does nothing on cgroup v1 or in the host's real root cgroup, which is exempt from the rule. It must not
-// be called where systemd runs, because systemd owns the tree.
+// EnableNesting makes it possible to set resource limits on child cgroups inside a container. root is the container's
+// cgroup mount point.
+//
+// cgroup v2 can enable controllers for a cgroup's children only if the cgroup itself has no processes (see cgroups(7)).
+// In a container without an init system, all processes are in the top cgroup, so EnableNesting moves them into a child.
+//
+// EnableNesting does nothing on cgroup v1 or in the host's root cgroup, where no move is needed. Do not call it under
+// systemd, which owns the cgroup tree.
 func EnableNesting(root string) error {
 	controllers, err := os.ReadFile(filepath.Join(root, "cgroup.controllers"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -31,8 +34,8 @@ func EnableNesting(root string) error {
 	if _, err := os.Stat(filepath.Join(root, "cgroup.type")); errors.Is(err, fs.ErrNotExist) {
 		return nil // only the host's root cgroup has no cgroup.type
 	}
-	// Retry for about five seconds: `docker exec` may add a process to root at any time, and a process that is exiting
-	// cannot be moved.
+	// Retry for about five seconds until the cgroup is empty. `docker exec` may add a process at any time, and an
+	// exiting process cannot be moved.
 	for attempt := range 100 {
 		time.Sleep(time.Duration(attempt) * time.Millisecond)
 		if err = moveProcesses(root, filepath.Join(root, initGroup)); err != nil {
@@ -45,8 +48,8 @@ func EnableNesting(root string) error {
 	return err
 }
 
-// enableControllers enables the controllers for the children of root. It returns an error if root has processes. A
-// controller that the kernel rejects for another reason is left out, as libcontainer does.
+// enableControllers enables the controllers for the children of the cgroup at root. It fails if that cgroup contains
+// processes. Like libcontainer, it ignores all other errors.
 func enableControllers(root string, controllers []string) error {
 	for _, name := range controllers {
 		if err := write(root, "cgroup.subtree_control", "+"+name); errors.Is(err, unix.EBUSY) {
@@ -62,9 +65,8 @@ func moveProcesses(from, to string) error {
 	if err != nil || len(members) == 0 {
 		return err
 	}
-	// A cgroup that contains processes can still have threaded controllers, such as cpu, enabled for its children. In
-	// that state, the kernel rejects moving processes into a child. Disable the controllers for the move; they are
-	// enabled again afterwards.
+	// Disable all controllers in cgroup.subtree_control first; the caller reenables them. Threaded controllers such as
+	// cpu may already be enabled there, and the kernel would then reject moving processes into a child.
 	enabled, err := os.ReadFile(filepath.Join(from, "cgroup.subtree_control"))
 	if err != nil {
 		return err

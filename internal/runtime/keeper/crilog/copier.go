@@ -36,7 +36,8 @@ type Copier struct {
 	suspended bool // set by Suspend before it interrupts the read loop
 }
 
-// StartCopier starts copying source, which the caller closes after Done.
+// StartCopier starts copying source to the log file and to attached clients. The caller must close source after the
+// Copier's Done channel is closed.
 func StartCopier(source *os.File, stream string, file *File, tee *Tee, log *slog.Logger) (*Copier, error) {
 	raw, err := source.SyscallConn()
 	if err != nil {

@@ -258,7 +258,7 @@ func BenchmarkSplitter(b *testing.B) {
 	}
 }
 
-func TestFirstClientGetsTheBeginning(t *testing.T) {
+func TestFirstClientGetsInitialOutput(t *testing.T) {
 	long := strings.Repeat("x", maxBeginning)
 	for name, c := range map[string]struct {
 		before     []string
@@ -292,7 +292,7 @@ func TestFirstClientGetsTheBeginning(t *testing.T) {
 	}
 }
 
-func TestClientAfterTheEndGetsTheBeginning(t *testing.T) {
+func TestClientAttachedAfterCloseGetsInitialOutput(t *testing.T) {
 	tee := &Tee{}
 	tee.Write([]byte("hi"))
 	tee.Close()

@@ -3,7 +3,8 @@
 //
 //	2026-01-02T15:04:05.000000000Z stdout F text of the line
 //
-// The tag is P instead of F when the line continues in the next log line. Splitter turns bytes into log lines, File is
-// the log file and can be rotated, Tee sends the output to attached clients, and Copier reads a stream and feeds the
-// other three.
+// The third field of a log line is F for a full line, or P for a partial line that continues in the next log line.
+//
+// A Copier reads a container's output, formats it with a Splitter and writes it to a File, which can be rotated. It
+// also sends the output to attached clients through a Tee.
 package crilog

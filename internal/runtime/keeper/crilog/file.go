@@ -27,8 +27,8 @@ func Open(path string) (*File, error) {
 	return f, f.Reopen()
 }
 
-// Reopen opens the path again, after the old file was moved away. If that fails, output continues to go to the old
-// file. The old file is complete once the new one exists, so that a reader may move on when it sees the new one.
+// Reopen switches to a new log file at the same path after rotation. On error, output continues to go to the old file.
+// Nothing is written to the old file once the new file exists, so log readers can safely switch at that point.
 func (f *File) Reopen() error {
 	if f.path == "" {
 		return nil

@@ -54,7 +54,8 @@ func (s *Splitter) Append(dst, chunk []byte, now time.Time) []byte {
 	return dst
 }
 
-// Flush appends the unfinished line with the tag P, so that readers add no newline to it.
+// Flush appends any buffered, unterminated line to dst. The line is tagged as partial (P), so that log readers do not
+// add a newline.
 func (s *Splitter) Flush(dst []byte, now time.Time) []byte {
 	if len(s.pending) == 0 {
 		return dst
@@ -64,7 +65,7 @@ func (s *Splitter) Flush(dst []byte, now time.Time) []byte {
 	return dst
 }
 
-// prefix returns the beginning of a log line, up to the tag.
+// prefix returns the timestamp and stream name that start a log line.
 func (s *Splitter) prefix(now time.Time) []byte {
 	b := make([]byte, 0, len(timeFormat)+len(s.Stream)+2)
 	b = now.UTC().AppendFormat(b, timeFormat)

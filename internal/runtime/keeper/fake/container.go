@@ -120,7 +120,7 @@ func (k *Keeper) failStartLocked(c *container, err error) error {
 	return err
 }
 
-// killUnstartedLocked records a container that was never started as killed.
+// killUnstartedLocked sets the status of a created but unstarted container as if SIGKILL had killed it.
 func (k *Keeper) killUnstartedLocked(c *container) {
 	c.status.ExitCode, c.status.Signal = 128+int(syscall.SIGKILL), int(syscall.SIGKILL)
 	k.endUnstartedLocked(c)

@@ -103,7 +103,8 @@ func (k *Keeper) OOM(id string) {
 	k.mu.Unlock()
 }
 
-// begin locks the keeper for a call of the method. If it returns an error, the lock is not held.
+// begin acquires k.mu at the start of the named method. It returns an error without holding the lock if ctx is done,
+// the fake is closed, or Fail has injected an error for the method.
 func (k *Keeper) begin(ctx context.Context, method string) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -283,8 +283,8 @@ func (k *Keeper) Exec(ctx context.Context, e keeper.Exec) (keeper.ExecSession, e
 	return s, nil
 }
 
-// execFiles returns duplicates of the request's files, as a real process gets them. With TTY they are one end of a socket
-// pair, and terminal is the other.
+// execFiles duplicates the request's stdin, stdout and stderr, as if a real process had inherited them. If e.TTY is
+// set, a socket pair simulates the terminal: files holds the process's end and terminal is the client's end.
 func execFiles(e keeper.Exec) (files [3]*os.File, terminal *os.File, err error) {
 	src := [3]*os.File{e.Stdin, e.Stdout, e.Stderr}
 	if e.TTY {

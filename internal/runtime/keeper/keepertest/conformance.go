@@ -308,7 +308,8 @@ func stopSandboxKills(t *testing.T, x Target) {
 	if st.ExitCode != 137 {
 		t.Fatalf("%+v", st)
 	}
-	for _, id := range []string{created.ID, broken.ID} { // a container that was never started has no start error
+	// Start was never called for these containers, so both must be reported as killed, without a StartError.
+	for _, id := range []string{created.ID, broken.ID} {
 		st := must[keeper.ContainerStatus](t)(x.Keeper.Wait(ctx, id))
 		if st.State != keeper.Exited || st.ExitCode != 137 || !st.StartedAt.IsZero() || st.StartError != "" {
 			t.Fatalf("%+v", st)

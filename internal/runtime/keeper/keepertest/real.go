@@ -23,8 +23,8 @@ import (
 // Programs are the keeper and pause binaries built from this tree.
 type Programs struct{ Keeper, Pause string }
 
-// binariesEnv names a directory with a proa-keeper and a pause to test instead of building them, for example a build
-// with the race detector.
+// binariesEnv is the environment variable that points to a directory with prebuilt proa-keeper and pause binaries, such
+// as race detector builds. If it is unset, the tests build the binaries.
 const binariesEnv = "PROA_KEEPER_PROGRAMS"
 
 // LibcontainerEnv is the environment variable that makes tests start containers with libcontainer by default.
@@ -137,8 +137,8 @@ func (r *Real) stop(t testing.TB) {
 		t.Errorf("shut the keeper down: %v", err)
 	}
 	_ = r.Client.Close()
-	// Wait for the keeper's parent (the reaper) too. If the keeper was killed, the reaper inherited its children and
-	// runs until they have all exited.
+	// Also wait for proa-keeper's parent process to exit. If proa-keeper was killed, the parent has inherited the
+	// containers and runs until they have all exited.
 	Eventually(t, "no process of the keeper left", func() bool { return !runsWith(t, r.RunDir) })
 	if t.Failed() {
 		if text, err := os.ReadFile(r.log.Name()); err == nil {

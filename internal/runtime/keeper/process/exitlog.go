@@ -13,10 +13,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// ExitLog is a directory that records the exit statuses of processes that outlive the keeper (container supervisor)
-// that started them. The keeper's parent (internal/runtime/pause/reaper.c) inherits those processes and logs each exit
-// here before reaping the process. The log is needed because kernels before 6.15 report an exit status only to the
-// parent.
+// ExitLog is a directory that records the exit statuses of containers orphaned by a proa-keeper exit. Kernels before
+// 6.15 report an exit status only to the parent, so a restarted proa-keeper reads it from here. The log is written by
+// the subreaper that inherits the containers (internal/runtime/pause/reaper.c), before it reaps each process.
 type ExitLog struct {
 	Dir string
 	// If Only is true, Process.Wait relies on this log and ignores the exit statuses that newer kernels store in
@@ -34,8 +33,8 @@ type exitRecord struct {
 // configuration.
 const ticksPerSecond = 100
 
-// Create creates and locks a log file for a new reaper, the process that records the exits of orphaned containers. The
-// reaper holds the only descriptor, so the lock lasts until the reaper exits.
+// Create creates and locks a new log file. The caller passes it to the reaper, the process that records the exits of
+// orphaned containers. The file stays locked until the reaper exits, because no other process keeps it open.
 func (l ExitLog) Create() (*os.File, error) {
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("exit log: %w", err)

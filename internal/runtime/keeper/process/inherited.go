@@ -15,11 +15,12 @@ import (
 // ResetInherited resets the calling thread's attributes to those of a systemd service, regardless of how this process was
 // started. Containers, exec'd processes and pause inherit these attributes.
 //
-// Most attributes are per thread, and Go's runtime records some at startup. The caller must therefore be locked to the main
-// thread and call execve next. Attributes that cannot be reset for lack of privileges are reported in the error.
+// The caller must be locked to the main thread, because most attributes are per thread. It must call execve next,
+// because the Go runtime reads some attributes only at startup. The error lists any attributes that could not be reset
+// for lack of privileges.
 //
-// The session keyring is not reset, because it may hold the keys of an encrypted data directory; every container joins a
-// new one.
+// The session keyring is not reset, because it may hold the keys of an encrypted data directory. Containers do not
+// inherit it, because each container gets a new keyring.
 func ResetInherited() error {
 	unix.Umask(0o022)
 	var errs []error
@@ -120,14 +121,14 @@ func resetSignals() error {
 	return unix.PthreadSigmask(unix.SIG_SETMASK, &unix.Sigset_t{}, nil)
 }
 
-// resetEnvironment removes the variables that make runc and crun pass sockets of a service manager to containers. Nothing
-// else in this process's environment reaches a container.
+// resetEnvironment unsets NOTIFY_SOCKET and LISTEN_*, which would make runc and crun pass systemd's sockets to
+// containers. Other variables can stay, because they never reach a container.
 func resetEnvironment() error {
 	return errors.Join(os.Unsetenv("NOTIFY_SOCKET"), os.Unsetenv("LISTEN_FDS"), os.Unsetenv("LISTEN_PID"), os.Unsetenv("LISTEN_FDNAMES"))
 }
 
-// resetLimits sets the kernel's default resource limits, except that files, processes and core dumps get the higher limits
-// of containerd's systemd unit. Without CAP_SYS_RESOURCE the current hard limits are an upper bound.
+// resetLimits resets all rlimits to the kernel's defaults, except for NOFILE, NPROC and CORE, which get the higher
+// values from containerd's systemd unit. Without CAP_SYS_RESOURCE, each value is capped at the current hard limit.
 func resetLimits() error {
 	const unlimited = unix.RLIM_INFINITY
 	both := func(n uint64) syscall.Rlimit { return syscall.Rlimit{Cur: n, Max: n} }

@@ -34,8 +34,9 @@ func ReapOrphans(ctx context.Context, known func(pid int) bool) error {
 	return nil
 }
 
-// reapOlder reaps each zombie once it is between age and 2*age old, until ctx is done. Further child exits must not
-// postpone the check, because the init process of a PID namespace cannot exit while the namespace contains a zombie.
+// reapOlder reaps children that have been zombies for at least age, until ctx is done. New child exits do not reset the
+// timer, so every zombie is reaped within 2*age. This bound matters because a zombie keeps the init process of its PID
+// namespace from exiting.
 func reapOlder(ctx context.Context, died <-chan os.Signal, age time.Duration, known func(pid int) bool) {
 	candidates := map[int]uint64{} // start time by PID
 	check := time.After(age)       // nil while there is nothing to check

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// ErrGone is the error for a process that has exited, even if its PID has been reused.
+// ErrGone means that the process has exited. Its PID may now belong to another process.
 var ErrGone = errors.New("process is gone")
 
 // Exit is the exit status of a process.
@@ -32,8 +32,8 @@ type Process struct {
 	fd    *os.File
 }
 
-// Watch starts watching a process. If a process with another start time has the PID, the error is ErrGone. The start
-// time may be 0 for a child that was not reaped yet, whose PID can't have been reused.
+// Watch starts watching a process. It uses startTime to detect PID reuse, and returns ErrGone on a mismatch. startTime
+// may be 0 for an unreaped child, whose PID cannot have been reused.
 func Watch(pid int, startTime uint64) (*Process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == unix.ESRCH {
@@ -159,8 +159,8 @@ func exitOf(status unix.WaitStatus) Exit {
 	return Exit{Known: true, Code: status.ExitStatus()}
 }
 
-// reapTimeout is how long to wait for an adopted process's parent to reap it, which makes the exit status available to
-// non-parents.
+// reapTimeout limits the wait for the exit status of a process that is not a child of this process. The status may not
+// be readable until the actual parent has reaped the process.
 const reapTimeout = 2 * time.Second
 
 // adoptedExit returns the exit status of a process that is not a child.
@@ -168,8 +168,8 @@ func (p *Process) adoptedExit(log ExitLog) (exit Exit) {
 	deadline := time.Now().Add(reapTimeout)
 	_ = p.control(func(fd int) {
 		for {
-			// Check whether the process is reaped before reading its status. The status is recorded before reaping, so
-			// if a reaped process has none, there is no point in waiting.
+			// Call isReaped before recordedExit to avoid a race. An exit status is never recorded after reaping, so if
+			// the process was already reaped and the status is missing, retrying cannot help.
 			reaped := p.isReaped()
 			if exit = p.recordedExit(fd, log); exit.Known || reaped || time.Now().After(deadline) {
 				return

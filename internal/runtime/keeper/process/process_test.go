@@ -93,9 +93,9 @@ func TestAdopted(t *testing.T) {
 	}
 }
 
-// TestEndedBeforeAdoption checks that a pidfd that was opened before a process ended tells its exit status after it was
+// TestExitedBeforeAdoption checks that a pidfd that was opened before a process ended tells its exit status after it was
 // reaped.
-func TestEndedBeforeAdoption(t *testing.T) {
+func TestExitedBeforeAdoption(t *testing.T) {
 	pid := grandchild(t, "sleep 2; exit 5")
 	first, err := Watch(pid, 0)
 	if err != nil {
@@ -137,7 +137,7 @@ func TestExitStatusSurvivesPIDReuse(t *testing.T) {
 	}
 }
 
-func TestPIDOfAnother(t *testing.T) {
+func TestWatchDetectsPIDReuse(t *testing.T) {
 	pid := start(t, "sleep 5")
 	if _, err := Watch(pid, 1); !errors.Is(err, ErrGone) {
 		t.Fatalf("another's start time: %v", err)

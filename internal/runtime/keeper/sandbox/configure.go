@@ -81,8 +81,8 @@ func join(path string, flag int) error {
 	return nil
 }
 
-// chownMqueue changes the owner of the mqueue filesystem of the calling thread's IPC namespace. The initial owner is the
-// namespace's creator, who is unmapped in the pod.
+// chownMqueue changes the owner of the mqueue file system in the calling thread's IPC namespace. By default it belongs
+// to the user who created the namespace, whose UID is not mapped into the pod's user namespace.
 func chownMqueue(uid int) error {
 	config, err := unix.Fsopen("mqueue", unix.FSOPEN_CLOEXEC)
 	if err != nil {
@@ -133,8 +133,9 @@ func sysctlPath(ns Namespaces, name string) (string, error) {
 	return "/proc/sys/" + path, nil
 }
 
-// setSysctl writes a sysctl as if from the sandbox's user namespace, which a multithreaded process cannot join. The calling
-// thread must exit afterwards.
+// setSysctl writes a sysctl for the sandbox. A multithreaded process cannot join the sandbox's user namespace, so
+// setSysctl translates GIDs and switches the thread's effective UID where needed. The calling thread must not be reused
+// afterwards.
 func (ns Namespaces) setSysctl(path, value string) error {
 	if path == "/proc/sys/net/ipv4/ping_group_range" {
 		value = ns.hostGroupRange(value)
@@ -161,8 +162,8 @@ func setThreadEUID(uid int) error {
 	return nil
 }
 
-// hostGroupRange translates a range of the sandbox's groups, "FIRST LAST", to the host's IDs, and truncates it at the last
-// mapped group. A value that cannot be translated is returned unchanged.
+// hostGroupRange translates a ping_group_range value ("FIRST LAST") from the sandbox's GIDs to host GIDs, clamped to
+// the mapped range. A value that cannot be translated is returned unchanged.
 func (ns Namespaces) hostGroupRange(value string) string {
 	var first, last int64
 	if _, err := fmt.Sscan(value, &first, &last); err != nil || first < 0 || len(ns.GIDMappings) != 1 {

@@ -16,9 +16,9 @@ const (
 	pauseReceiveFD = 4
 )
 
-// FDStore keeps descriptors open across restarts of the keeper (container supervisor), like the file descriptor store of
-// systemd. The descriptors are queued as messages in a socket pair that the pause process holds open. The next keeper gets
-// the two ends from pause with pidfd_getfd(2).
+// FDStore keeps file descriptors open across restarts of proa-keeper, like systemd's file descriptor store. Each
+// descriptor is stored as an unread SCM_RIGHTS message in a socket pair that the pause process holds open. After a
+// restart, proa-keeper retrieves the socket pair with pidfd_getfd(2).
 type FDStore struct {
 	mu            sync.Mutex
 	send, receive *os.File
@@ -84,7 +84,7 @@ func (s *FDStore) Files() (map[string]*os.File, error) {
 	var errs []error
 	err := s.rotate(func(name string, fd int) bool {
 		if files[name] != nil {
-			return false // drop a duplicate left by a crash during rotate
+			return false // drop the duplicate; a crash in s.rotate can leave a descriptor queued twice
 		}
 		copied, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 		if err == nil {
@@ -97,16 +97,17 @@ func (s *FDStore) Files() (map[string]*os.File, error) {
 	return files, errors.Join(append(errs, err)...)
 }
 
-// rotate calls the keep function once for each stored descriptor and removes those for which it returns false. A kept
-// descriptor is queued again before it is dequeued, so that it is not lost if this process is killed. Losing it would send
-// SIGPIPE to a container.
+// rotate calls keep for each stored descriptor, and removes the descriptor if keep returns false. Otherwise it appends
+// a copy to the queue before dequeuing the original, so that a crash cannot lose the descriptor. Losing the read end of
+// a container's output would cause SIGPIPE in the container.
 func (s *FDStore) rotate(keep func(name string, fd int) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return fmt.Errorf("descriptor store: %w", os.ErrClosed)
 	}
-	left, err := unix.IoctlGetInt(int(s.receive.Fd()), unix.SIOCINQ) // bytes queued, which is the total length of all names
+	// Count the queued bytes to know when every message has been seen. Each message's payload is a descriptor's name.
+	left, err := unix.IoctlGetInt(int(s.receive.Fd()), unix.SIOCINQ)
 	for err == nil && left > 0 {
 		var n int
 		n, err = s.rotateFirst(keep)

@@ -90,7 +90,7 @@ const pauseTimeout = 30 * time.Second
 type Pause struct {
 	PID      int // the caller must reap the process
 	FDs      *FDStore
-	recorded *os.File // pipe on which pause waits for Detach
+	recorded *os.File // pipe that the pause process reads to learn that Detach was called
 }
 
 // Detach lets the pause process outlive this process. Call it after the sandbox's record is saved, so that the pause
@@ -112,8 +112,9 @@ func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) 
 	executable, opts := p.file, options{}
 	if ns.PID {
 		opts.SharedPIDNamespace = 1
-		// Containers can open /proc/1/exe, so run a private copy of the host's binary. If vm.memfd_noexec forbids a copy,
-		// pause keeps its default user, which hides the file from containers without CAP_SYS_PTRACE.
+		// Run a private in-memory copy of the pause binary, so that containers cannot reach the host's file through
+		// /proc/1/exe. If vm.memfd_noexec forbids the copy, run the host's file as the default user instead of the
+		// pod's user. Containers then need CAP_SYS_PTRACE to open it.
 		private, err := memfile.Executable("pause", p.content)
 		if err == nil {
 			defer private.Close()
@@ -178,8 +179,8 @@ func start(executable *os.File, ns Namespaces, opts options) (_ *Pause, err erro
 	return pause, nil
 }
 
-// execute starts pause in a new mount namespace, which pause then empties. Its standard streams are /dev/null, and files
-// become descriptors 3 and up.
+// execute starts the pause process in a new mount namespace, from which the process removes the inherited mounts. Its
+// standard streams are /dev/null, and it inherits the given files as descriptors 3 and up.
 func execute(executable *os.File, ns Namespaces, files ...*os.File) (process *os.Process, err error) {
 	null, err := mountns.OpenNull()
 	if err != nil {
@@ -212,7 +213,8 @@ func (ns Namespaces) attributes() *syscall.SysProcAttr {
 	if len(ns.UIDMappings) > 0 {
 		attributes.Cloneflags |= unix.CLONE_NEWUSER
 		attributes.UidMappings, attributes.GidMappings = idMap(ns.UIDMappings), idMap(ns.GIDMappings)
-		// Switch to the new namespace's root. Otherwise the child would keep the UID and groups of the host's root.
+		// Run the child as UID and GID 0 of the new user namespace. Otherwise it would keep the credentials of the
+		// host's root user.
 		attributes.GidMappingsEnableSetgroups = true
 		attributes.Credential = &syscall.Credential{}
 	}
@@ -227,8 +229,8 @@ func idMap(mappings []specs.LinuxIDMapping) []syscall.SysProcIDMap {
 	return all
 }
 
-// awaitReady reads pause's report: a zero byte when it is ready, else the letter of the step that failed and
-// its errno (see pause.c).
+// awaitReady waits for the pause process to finish its setup. On success, the process writes a zero byte. On failure,
+// it writes a letter that identifies the failed step, followed by the errno (see pause.c).
 func awaitReady(ready *os.File) error {
 	_ = ready.SetReadDeadline(time.Now().Add(pauseTimeout))
 	var report [2]byte

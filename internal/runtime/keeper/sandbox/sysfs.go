@@ -13,9 +13,9 @@ import (
 // HoldWritableSysfs makes the sysfs superblock of a network namespace writable and keeps it so until the caller closes
 // the returned file.
 //
-// All sysfs mounts of a network namespace share one superblock, and the first of them decides whether it is read-only. A
-// privileged container could otherwise not write to /sys once an unprivileged one runs in its pod. Existing read-only
-// mounts stay read-only. The returned file refers to a detached mount.
+// All sysfs mounts in a network namespace share one superblock, which is read-only if the first mount was. Without this
+// function, a privileged container could not write to /sys if an unprivileged container in its pod had started first.
+// Existing read-only mounts stay read-only. The returned file refers to a detached mount.
 func HoldWritableSysfs(netns string) (mount *os.File, err error) {
 	err = osthread.Do(func() error {
 		if err := join(netns, unix.CLONE_NEWNET); err != nil {
@@ -45,14 +45,15 @@ func HoldWritableSysfs(netns string) (mount *os.File, err error) {
 	return mount, nil
 }
 
-// RemoveSysfs unmounts the writable sysfs that pause processes of earlier versions mounted over their root. Containers
-// that share the PID namespace can reach it through /proc/1/root. RemoveSysfs does nothing if there is no such mount.
+// RemoveSysfs unmounts sysfs from the root directory of a pause process, if it is mounted there. Older proa versions
+// created that mount, which exposed a writable sysfs through /proc/1/root to containers in the same PID namespace.
 func RemoveSysfs(pid int) error {
 	return osthread.Do(func() error {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			return err
 		}
-		// Joining a mount namespace changes the root to the topmost mount.
+		// Join the pause process's mount namespace. Afterwards, "/" refers to the topmost mount on that namespace's
+		// root.
 		if err := join(fmt.Sprintf("/proc/%d/ns/mnt", pid), unix.CLONE_NEWNS); err != nil {
 			return err
 		}
@@ -60,7 +61,8 @@ func RemoveSysfs(pid int) error {
 		if err := unix.Statfs("/", &fs); err != nil || fs.Type != unix.SYSFS_MAGIC {
 			return err
 		}
-		// An unmounted file system stays usable through open descriptors, so remount it read-only first.
+		// Remount sysfs read-only before unmounting it. Otherwise a container could keep writing to it through a
+		// descriptor that is already open.
 		const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 		return errors.Join(unix.Mount("", "/", "", readOnly, ""), unix.Unmount("/", unix.MNT_DETACH))
 	})

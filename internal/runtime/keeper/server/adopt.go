@@ -156,8 +156,8 @@ func (s *Server) finishStart(c *containerEntry) {
 	}
 }
 
-// findProcess finds the container's init process. If the process has exited, findProcess uses the stored pidfd, which
-// holds the exit code on newer kernels.
+// findProcess returns a handle for the container's init process after a server restart. If the process has exited, it
+// falls back to the pidfd saved before the restart, from which newer kernels can still report the exit code.
 func (s *Server) findProcess(id string, record containerRecord, stored map[string]*os.File) (*process.Process, error) {
 	proc, err := process.Watch(record.PID, record.StartTime)
 	pidfd := stored[storedPidfd(id)]

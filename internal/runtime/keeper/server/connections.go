@@ -21,7 +21,7 @@ const (
 	kindEvents   = "events"
 	kindExec     = "exec"
 	kindAttach   = "attach"
-	kindUpgrade  = "upgrade" // waits for the response to its Upgrade request
+	kindUpgrade  = "upgrade" // the client requested an upgrade and is waiting for the response
 )
 
 // connection is a connection to one client. While its goroutine runs, no other goroutine may use the fields.
@@ -215,7 +215,7 @@ func (s *Server) serveEvents(c *connection) (finished bool) {
 	}
 	sub := s.events.subscribe()
 	defer s.events.unsubscribe(sub)
-	// Subscribe before responding, so that the client misses no event after the response.
+	// Respond only after subscribing, so that the client receives every event that follows the response.
 	if err := c.conn.Send("", nil); err != nil {
 		return true
 	}
@@ -260,9 +260,8 @@ func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 	}
 }
 
-// suspend stops the goroutines that serve connections of the given kinds at the next frame boundary, and waits for
-// them. The except argument is the number of those goroutines that may keep running. suspend returns an error if ctx is
-// done first.
+// suspend asks the goroutines that serve connections of the given kinds to stop after their current frame. It waits
+// until no more than `except` of them are running, and returns an error if ctx is done first.
 func (cs *connections) suspend(ctx context.Context, except int, kinds ...string) error {
 	cs.mu.Lock()
 	for _, kind := range kinds {
@@ -292,8 +291,8 @@ func (cs *connections) suspend(ctx context.Context, except int, kinds ...string)
 	}
 }
 
-// continueServing resumes the suspended connections of a kind. It skips the connection passed as busy, whose goroutine
-// is still running.
+// continueServing restarts the goroutines of the suspended connections of the given kind. busy is the caller's own
+// connection, which is skipped because it was never suspended.
 func (cs *connections) continueServing(kind string, busy *connection) {
 	cs.mu.Lock()
 	cs.suspending[kind] = false

@@ -45,8 +45,8 @@ func newContainerEntry(id string, record containerRecord) *containerEntry {
 	return c
 }
 
-// processStartTimeout bounds the start of a process, which a container can delay forever. The value matches the kubelet's
-// timeout for runtime requests.
+// processStartTimeout limits how long starting a process in a container may take. Without it, the container could block
+// the start forever. The value matches the kubelet's timeout for runtime requests.
 const processStartTimeout = 2 * time.Minute
 
 // containerRecordOf returns a container's record. Use it when c.op is not held.

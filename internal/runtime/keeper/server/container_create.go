@@ -46,7 +46,7 @@ func (s *Server) createContainer(r keeper.Container) (*containerEntry, error) {
 	}
 	dir := s.store.containerDir(r.ID)
 	if err = os.Mkdir(dir, 0o700); errors.Is(err, os.ErrExist) {
-		err = nil // left by a creation that a crash interrupted
+		err = nil // reuse the directory, which was left behind by a crash
 	}
 	if err == nil {
 		err = save(s.store.containerFile(r.ID), c.record)
@@ -79,8 +79,8 @@ func newContainerRecord(r keeper.Container) containerRecord {
 	return record
 }
 
-// prepare starts the container's init process, which then waits for startContainer. It runs while the
-// client does its own work between Create and Start.
+// prepare spawns the container's init process, which blocks until startContainer is called. prepare runs in the
+// background, so that the client can do other work between its Create and Start calls.
 func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) {
 	c.op.Lock()
 	defer c.op.Unlock()

@@ -74,8 +74,8 @@ func (s *Server) recordExit(c *containerEntry, record containerRecord) {
 	s.containerEvent(c.id, keeper.EventExited)
 }
 
-// killUnstarted marks a container as killed if it has no process and was never asked to start. Any preparation error is
-// discarded.
+// killUnstarted marks a container as killed. It is for containers that were created but have no process and were never
+// started. The status does not report c.prepareErr.
 func (s *Server) killUnstarted(c *containerEntry) {
 	record := c.record
 	st := &record.Status
@@ -108,8 +108,8 @@ func (s *Server) killContainer(ctx context.Context, c *containerEntry) error {
 	case <-ctx.Done():
 		return fmt.Errorf("kill container %s: %w", c.id, ctx.Err())
 	}
-	// c.proc is immutable after preparation. Signal it without taking c.op, because a start may hold c.op indefinitely
-	// if the process is stopped.
+	// Do not take the c.op mutex to signal the process: a concurrent start may hold it forever if the process has
+	// received SIGSTOP. Reading c.proc without the mutex is safe, because it no longer changes.
 	if c.proc == nil {
 		c.op.Lock()
 		if c.record.Status.State == keeper.Created {

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// startContainer lets the prepared init process run the container's command. After a
-// *keeper.StartError the container has exited.
+// startContainer unblocks the container's init process, which then runs the command. If the error is a
+// *keeper.StartError, the container is left in the Exited state.
 func (s *Server) startContainer(ctx context.Context, id string) (keeper.ContainerStatus, error) {
 	c := s.findContainer(id)
 	if c == nil {
@@ -51,7 +51,7 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 		return st, fmt.Errorf("container %s is %s: %w", c.id, st.State, keeper.ErrInvalid)
 	case c.proc == nil:
 		return s.recordStartError(c, c.prepareErr)
-	case c.prepareErr != nil: // an earlier start failed, and its process is exiting
+	case c.prepareErr != nil: // a previous Start failed, and the init process has not exited yet
 		return st, &keeper.StartError{ID: c.id, Message: c.prepareErr.Error()}
 	}
 	if err := s.runCommand(c, func() error { return s.runtimeOf(c.record).Start(c.id) }); err != nil {

@@ -105,8 +105,8 @@ func (s *Server) stats(ids []string) []keeper.Stats {
 	return all
 }
 
-// cgroupOf returns the cgroup of a running container or sandbox, "" if there is none. An ID that
-// begins with a slash is a cgroup itself.
+// cgroupOf returns the cgroup path of a running container or sandbox, or "" if there is none. If id starts with a
+// slash, it is treated as a cgroup path.
 func (s *Server) cgroupOf(id string) string {
 	if strings.HasPrefix(id, "/") {
 		if strings.Contains(id, "..") {

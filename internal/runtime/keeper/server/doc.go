@@ -10,13 +10,13 @@
 //	R/keeper/exits/         exit statuses of containers whose keeper has exited (process.ExitLog)
 //	R/{net,ipc,uts,pid,user}ns/ID, R/shm/ID   bind-mounted namespaces, shared memory
 //
-// Locking and order. Every sandbox and container has a mutex (op) that is held for the length of an operation. A status
-// change is first written to disk, then made visible under the server's mutex, then sent as an event. Each process has
-// a goroutine that waits for its exit (package process), and each output stream has one that copies it to the log
-// (package crilog). The streams of clients (events, exec, attach) belong to their connection.
+// Every sandbox and container has a mutex (op) that serializes operations on it. A status change is first written to
+// disk, then applied in memory under the server's mutex, and finally sent as an event.
 //
-// Restarts. When a keeper is killed, the processes, the FIFOs, the bind-mounted namespaces and the descriptor stores of
-// the sandboxes (package sandbox) stay, and the next keeper adopts the containers from them and from R/keeper. An
-// upgrade does the same within one process: the keeper stops reading, hands its descriptors over and executes the new
-// binary.
+// The server runs one goroutine per process to wait for its exit, and one per output stream to copy it to the log.
+// Event, exec and attach streams are owned by the client's connection.
+//
+// If the server is killed, the container processes, their FIFOs, the bind-mounted namespaces and each sandbox.FDStore
+// survive. A new server uses them and the state on disk to take over the containers. An in-place upgrade works the same
+// way, except that the server stops reading and execs the new binary, which inherits its descriptors.
 package server

@@ -73,7 +73,7 @@ func (s *Server) startExec(r keeper.ExecRequest, files []*os.File, alive func() 
 	return e, terminal, nil
 }
 
-// clientCheckInterval is how often a slow exec start checks whether its client still waits.
+// clientCheckInterval is how often the server checks for a client disconnect while an exec process is starting.
 const clientCheckInterval = 250 * time.Millisecond
 
 // enter starts a process in a container. It gives up when the container exits or the client disconnects.

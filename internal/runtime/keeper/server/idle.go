@@ -12,8 +12,8 @@ import (
 // idleAfter is how long after the last activity the keeper returns memory to the OS.
 const idleAfter = 3 * time.Second
 
-// idleCollector returns memory to the OS once the keeper is idle. Starting a container leaves a few hundred KB of
-// garbage (a spec, a seccomp profile), which Go does not collect in an idle process.
+// idleCollector runs the garbage collector and returns memory to the OS when this process becomes idle. Each container
+// start leaves a few hundred KB of garbage, such as the spec and seccomp profile, which an idle Go process would keep.
 type idleCollector struct {
 	log   *slog.Logger
 	timer *time.Timer
@@ -26,7 +26,7 @@ func newIdleCollector(log *slog.Logger) *idleCollector {
 	return c
 }
 
-// activity postpones the next collection.
+// activity restarts the idle timer, which postpones the next garbage collection.
 func (c *idleCollector) activity() { c.timer.Reset(idleAfter) }
 
 // collect frees memory. The first call also releases the pages of the binary that only startup needed.

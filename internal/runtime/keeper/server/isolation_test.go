@@ -105,7 +105,7 @@ func TestUpgradeRemovesTheSysfsOfAnOldPause(t *testing.T) {
 	}
 }
 
-func TestSysfsIsWritableOnlyWhereTheSpecSaysSo(t *testing.T) {
+func TestSysfsIsWritableOnlyIfSpecified(t *testing.T) {
 	bothWays(t, func(t *testing.T, k *keepertest.Real) {
 		sb := k.Sandbox(t)
 		ordinary := run(t, k, sb, "ordinary", "sleep 1000")

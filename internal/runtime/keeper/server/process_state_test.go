@@ -175,7 +175,7 @@ func TestBlockedExecIsKilled(t *testing.T) {
 	}
 }
 
-func TestTinyMemoryLimitIsNamed(t *testing.T) {
+func TestErrorMentionsTinyMemoryLimit(t *testing.T) {
 	k := keepertest.Start(t)
 	k.Sandbox(t) // creates the parent cgroup, which stands for the pod's
 	limited := false

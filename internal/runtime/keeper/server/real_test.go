@@ -153,7 +153,7 @@ func TestInsideASandbox(t *testing.T) {
 	}
 }
 
-func TestTwoSandboxesAreApart(t *testing.T) {
+func TestSandboxesAreIsolated(t *testing.T) {
 	k := keepertest.Start(t)
 	one, two := k.Sandbox(t), k.Sandbox(t)
 	run(t, k, one, "server", "nc -l -p 8080; sleep 1000")
@@ -482,9 +482,9 @@ func TestCPUQuotaIsSetAndUpdated(t *testing.T) {
 	}
 }
 
-// TestAnEndedContainerHasNoCgroup checks that a container's cgroup is removed when it exits: its limits would bound those of
+// TestExitedContainerHasNoCgroup checks that a container's cgroup is removed when it exits: its limits would bound those of
 // the pod.
-func TestAnEndedContainerHasNoCgroup(t *testing.T) {
+func TestExitedContainerHasNoCgroup(t *testing.T) {
 	k := keepertest.Start(t)
 	sb := k.Sandbox(t)
 	r := run(t, k, sb, "c", "exit 3")
@@ -505,7 +505,7 @@ func TestAnEndedContainerHasNoCgroup(t *testing.T) {
 	}
 }
 
-func TestStartErrorsAreFitForAUser(t *testing.T) {
+func TestStartErrorsAreReadable(t *testing.T) {
 	k := keepertest.Start(t)
 	sb := k.Sandbox(t)
 	for name, c := range map[string]struct {
@@ -582,7 +582,7 @@ func TestGarbageOnTheSocket(t *testing.T) {
 	}
 }
 
-func TestOneKeeperARunFolder(t *testing.T) {
+func TestOneKeeperPerRunDirectory(t *testing.T) {
 	k := keepertest.Start(t)
 	out, err := exec.Command(k.Programs.Keeper, "-run", k.RunDir, "-pause", k.Programs.Pause).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "another keeper runs") {

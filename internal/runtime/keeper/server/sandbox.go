@@ -194,8 +194,8 @@ func (s *Server) stopSandbox(ctx context.Context, id string) error {
 	return s.killSandbox(ctx, e)
 }
 
-// killSandbox kills the containers of the sandbox, then the pause process. The order matters: in a shared PID namespace
-// pause is PID 1, so its death would kill the containers before their exits are recorded.
+// killSandbox kills the sandbox's containers and then its pause process. In a shared PID namespace, the pause process
+// is PID 1, so killing it first would take down the containers before their exits are recorded.
 func (s *Server) killSandbox(ctx context.Context, e *sandboxEntry) error {
 	id := s.sandboxRecordOf(e).Status.ID
 	if id == "" {

@@ -15,8 +15,8 @@ import (
 // down starts.
 const refillAfter = 100 * time.Millisecond
 
-// spareSandbox is a pause process in dedicated namespaces that belongs to no sandbox yet. It exits when the keeper is
-// killed.
+// spareSandbox is a pre-started pause process, with its namespaces, that is not assigned to a pod yet. The pause
+// process exits if this server is killed.
 type spareSandbox struct {
 	*sandbox.Pause
 	proc *process.Process
@@ -37,8 +37,8 @@ type sandboxPool struct {
 
 func newSandboxPool(s *Server) *sandboxPool { return &sandboxPool{s: s} }
 
-// get returns a spare sandbox with these namespaces, and creates one if there is none. The user argument matters only
-// with a shared PID namespace, which pooled sandboxes never have.
+// get takes a sandbox with the given namespaces from the pool, or creates one if none is available. A pooled sandbox
+// suits any user, because user applies only to shared PID namespaces, and such sandboxes are never pooled.
 func (p *sandboxPool) get(ns sandbox.Namespaces, user *keeper.User) (*spareSandbox, error) {
 	if ns.AreDefault() {
 		p.mu.Lock()

@@ -34,8 +34,8 @@ type Runtime interface {
 	// the terminal's master end.
 	Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error)
 	Start(id string) error
-	// FinishStart completes a Start that was interrupted by a restart of this server. running is false when the process
-	// has exited; its exit code is InitFailed if the command never ran.
+	// FinishStart completes a Start that was interrupted by a restart of this server, and reports whether the process
+	// is still running. A process that exited without running the command has exit code InitFailed.
 	FinishStart(id string, pid int) (running bool, err error)
 	Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error)
 	Update(id string, r *specs.LinuxResources) error
@@ -48,15 +48,15 @@ type Runtime interface {
 // InitFailed is the exit code of libcontainer's init process when it can't run the container's command.
 const InitFailed = 255
 
-// Config configures a keeper.
+// Config configures a Server.
 type Config struct {
 	Run     string // the cluster's run directory
 	Pause   string // path of the pause binary
 	Pool    int    // number of spare sandboxes that are kept ready
 	Cgroup  string // cgroup that the keeper joins; "" = stay in the current one
 	Version string
-	// UnderReaper is true if the parent of this process is the reaper, which inherits the containers if this process
-	// dies and records their exits in ExitLogOf(Run).
+	// UnderReaper is true if this process was started by proa's subreaper. If this process dies, the subreaper inherits
+	// the containers and logs their exit statuses (see ExitLogOf).
 	UnderReaper bool
 	// ExitLogOnly makes the keeper ignore the exit codes stored in pidfds, as on kernels before 6.15. It is for tests.
 	ExitLogOnly bool
@@ -101,7 +101,7 @@ type Server struct {
 	stopOnce  sync.Once
 }
 
-// ErrRunning is returned by New when another keeper serves the run directory.
+// ErrRunning is returned by New if another proa-keeper process is using the run directory.
 var ErrRunning = errors.New("another keeper runs")
 
 // New locks the run directory, adopts the sandboxes and containers in it and listens on the socket.
@@ -143,8 +143,8 @@ func New(cfg Config) (*Server, error) {
 		}
 	}
 	s.pool = newSandboxPool(s)
-	// Resume event subscriptions before adopting, so that subscribers learn of containers that exited during the
-	// upgrade.
+	// Resume event subscriptions before s.adopt recovers the containers, so that subscribers are notified of containers
+	// that exited during the upgrade.
 	s.conns.resumeEvents(cfg.Handover)
 	s.adopt(cfg.Handover)
 	s.exits.RemoveFinished()
@@ -199,8 +199,8 @@ func (s *Server) takeLock() error {
 	return nil
 }
 
-// lockTimeout is how long New waits for the lock, which the forked children of a killed predecessor hold until they
-// call execve. That usually takes milliseconds; the margin is for overloaded hosts.
+// lockTimeout is how long New waits for the run directory's lock. If the previous server was killed just after forking,
+// its child holds the lock until it calls execve. That usually takes milliseconds; the margin is for overloaded hosts.
 const lockTimeout = time.Minute
 
 // isServed reports whether a keeper listens on the run directory's socket.
@@ -252,8 +252,8 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		select {
 		case <-s.stopped:
-			// Leave the connections open until the process exits, so that EOF tells the Shutdown caller that the lock
-			// is released.
+			// Leave the connections open until this process exits. The client that called Shutdown relies on EOF to
+			// know that the run directory's lock has been released.
 			s.pool.close()
 			s.watchers.Wait()
 			return nil

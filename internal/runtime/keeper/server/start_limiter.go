@@ -10,13 +10,13 @@ import (
 // are CPUs slows each one down. Probes, which also start processes, would then time out.
 type startLimiter struct {
 	slots chan struct{}
-	// maxHold is how long a slot may be held. A slower start is blocked rather than CPU-bound, for example on a mount
-	// from an unreachable server, and must not hold up other starts.
+	// maxHold is the time after which a slot is released automatically. A process start that takes longer is not using
+	// the CPU but waiting, for example for a mount from an unreachable server, so it should not delay other starts.
 	maxHold time.Duration
 }
 
 func newStartLimiter() *startLimiter {
-	// Allow one more than the number of CPUs, because every start also blocks occasionally.
+	// Use one more slot than there are CPUs, to keep the CPUs busy while a starting process briefly blocks.
 	return &startLimiter{slots: make(chan struct{}, runtime.GOMAXPROCS(0)+1), maxHold: 2 * time.Second}
 }
 

@@ -47,9 +47,9 @@ func (s store) containerFile(id string) string {
 	return filepath.Join(s.containerDir(id), "state.json")
 }
 
-// save writes a record atomically. It skips fsync, which would take half of a container's start time unless the run
-// directory is a tmpfs. Only a power failure can corrupt the file, and then the processes that it describes are gone
-// and it is no longer needed.
+// save writes a record atomically. It skips fsync, which would double a container's start time unless the run directory
+// is a tmpfs. A power failure may therefore corrupt the record, but it also kills the processes that the record
+// describes.
 func save(file string, record any) error {
 	text, err := json.Marshal(record)
 	if err != nil {

@@ -17,9 +17,9 @@ import (
 
 // streams holds the server's ends of a container's stdin, stdout and stderr.
 //
-// stdout and stderr are FIFOs, which the container has open for writing only. The sandbox.FDStore holds copies of the
-// server's ends, so that they survive a restart. The copies also count as readers, so while the server is down, the
-// container blocks on a full FIFO instead of receiving SIGPIPE.
+// stdout and stderr are FIFOs that the container has open for writing only. Their read ends are also kept open in the
+// sandbox.FDStore, which survives a server restart. While the server is down, the container therefore gets no SIGPIPE;
+// it only blocks once a FIFO is full.
 type streams struct {
 	file           *crilog.File
 	stdin          *os.File // nil if the container has no stdin pipe or the pipe was closed

@@ -288,7 +288,7 @@ func testUpgrade(t *testing.T, noReaper bool) {
 	}
 }
 
-func TestUpgradeToSomethingElse(t *testing.T) {
+func TestUpgradeRejectsInvalidBinary(t *testing.T) {
 	k := keepertest.Start(t)
 	s := newScene(t, k)
 	for _, path := range []string{"/no/such/program", "/bin/true", "/etc/passwd"} {

@@ -25,7 +25,7 @@ import (
 type Handover struct {
 	Lock, Listener int
 	Conns          []ConnHandover
-	// Files are stdin pipes and terminals, by their names in the descriptor store.
+	// Files holds the descriptors of the containers' stdin pipes and terminals, keyed by their sandbox.FDStore names.
 	Files map[string]int
 }
 
@@ -114,7 +114,8 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	if err := s.conns.suspend(ctx, 1, kindRequests); err != nil { // only the requester's goroutine keeps running
+	// Wait until only one request goroutine is left: the current one, which serves the Upgrade request.
+	if err := s.conns.suspend(ctx, 1, kindRequests); err != nil {
 		s.conns.continueServing(kindRequests, requester)
 		return fmt.Errorf("upgrade: %w", err)
 	}
@@ -122,7 +123,7 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	s.preparing.Wait()
 	s.pool.close()
 	s.stopWatching()
-	// Statuses no longer change, so the streams can be flushed and suspended.
+	// No container status can change from here on, so it is safe to flush and suspend the clients' streams.
 	_ = s.conns.suspend(context.Background(), 0, kindExec, kindAttach, kindEvents)
 	h, err := s.handover(requester)
 	if err != nil {
@@ -141,7 +142,7 @@ func (s *Server) abandon(err error) {
 	os.Exit(1)
 }
 
-// checkBinary runs the binary with CheckFlag to verify that it is a keeper with this protocol or a newer one.
+// checkBinary runs the binary at path to verify that it is a proa-keeper whose protocol version is not older than ours.
 func checkBinary(path string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
@@ -153,7 +154,7 @@ func checkBinary(path string) error {
 	protocol, err := strconv.Atoi(strings.TrimPrefix(got, checkPrefix))
 	// A newer protocol is accepted: every version can read the records and the Handover written by older versions.
 	if err != nil || protocol < keeper.Protocol {
-		return fmt.Errorf("upgrade to %s: it reports %q instead of %q: %w", path, got, CheckResponse(), keeper.ErrInvalid)
+		return fmt.Errorf("upgrade to %s: the binary's protocol check printed %q, want %q: %w", path, got, CheckResponse(), keeper.ErrInvalid)
 	}
 	return nil
 }
@@ -178,12 +179,12 @@ func (s *Server) handover(requester *connection) (*Handover, error) {
 	h := &Handover{Files: map[string]int{}}
 	h.Lock, h.Listener = s.keepFile(s.lock), s.keepOpen(s.listener.SyscallConn())
 	if h.Lock < 0 || h.Listener < 0 {
-		return nil, errors.New("the lock or the listener can't be handed over")
+		return nil, errors.New("cannot pass the lock file or the listening socket to the new binary")
 	}
 	for c := range s.conns.all {
 		file, err := c.conn.File()
 		if err != nil {
-			continue // the descriptor is closed
+			continue // skip connections that are already closed
 		}
 		ch := ConnHandover{FD: s.keepFile(file), Kind: c.kind, Stdin: -1, Stdout: -1, Stderr: -1}
 		_ = file.Close()

@@ -33,7 +33,8 @@ func Open(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client
 	}
 	running, err := client.Version(ctx)
 	if err == nil && running.Version != version.Proa {
-		// A failed upgrade is not fatal: the old keeper keeps working, and the upgrade is retried at the next start.
+		// A failed upgrade is not fatal: the old proa-keeper continues to run, and proa retries the next time it
+		// starts.
 		if err := client.Upgrade(ctx, keeperPath(binaries)); err != nil {
 			slog.Warn("The keeper was not upgraded", "from", running.Version, "to", version.Proa, "err", err)
 		}

@@ -49,9 +49,9 @@ func (r *rootfs) makeDevices(all []*devices.Device) error {
 	return nil
 }
 
-// deviceDirectory opens or creates a directory for device files. The directory must be on the container's own /dev,
-// which no other process can change yet. A directory in a volume is rejected, because another container could replace a
-// file between two system calls.
+// deviceDirectory opens or creates a directory for device files. The directory must be on the container's private /dev
+// mount, which no other process can modify yet. In a volume, another container could swap a device file while it is
+// being set up.
 func (r *rootfs) deviceDirectory(path string) (int, error) {
 	dir, err := r.directory(path, unix.RESOLVE_NO_SYMLINKS)
 	if err != nil {

@@ -26,8 +26,8 @@ const protocol = "proa-launch-2"
 
 // Launcher starts containers.
 type Launcher struct {
-	// pause is the content of the pause binary. Each container runs a private copy, so that it cannot reach the host's
-	// file through /proc/1/exe.
+	// pause holds the bytes of the pause binary, which also serves as each container's init process. Every container
+	// runs a private copy, so that it cannot reach the host's file through /proc/1/exe.
 	pause []byte
 }
 
@@ -53,8 +53,9 @@ type Container struct {
 	Cgroups cgroups.Manager
 }
 
-// Start creates a container. Its process, a child of the caller, runs the command when the FIFO is opened for reading.
-// Cancelling ctx aborts a start whose process does not respond, for example because another container has stopped it.
+// Start creates a container whose init process is a child of the caller. The process blocks until fifo is opened for
+// reading, and then runs the command. Cancel ctx to abort a start that hangs, for example because another container
+// sent SIGSTOP to the process.
 func (l *Launcher) Start(ctx context.Context, c *Container, fifo string) (pid int, err error) {
 	err = osthread.Do(func() (err error) {
 		pid, err = l.start(ctx, c, fifo)
@@ -63,7 +64,8 @@ func (l *Launcher) Start(ctx context.Context, c *Container, fifo string) (pid in
 	return pid, err
 }
 
-// start implements Start. It enters the container's namespaces, so it must run on a thread that exits afterwards.
+// start implements Start. It moves the calling thread into the container's namespaces, so the thread must not be
+// reused.
 func (l *Launcher) start(ctx context.Context, c *Container, fifo string) (pid int, err error) {
 	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config.Mounts), supportedPropagation(c.Config.RootPropagation)); err != nil {
 		return 0, err

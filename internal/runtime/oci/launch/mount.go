@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mount adds a mount. proc is the descriptor of the container's /proc, which its process has created.
+// mount mounts m in the container. If m is of type proc, it attaches the proc argument, a detached procfs mount that
+// the container's init process has created.
 func (r *rootfs) mount(m *configs.Mount, proc int) error {
 	var tree int
 	var err error

@@ -39,8 +39,8 @@ type plan struct {
 	Errors, ErrorCount                                  uint64
 }
 
-// image is the memory region that the init process maps: its setup instructions (struct plan), followed by the data that
-// they point to.
+// image is a memory image that is passed to the container's init process. It holds the setup instructions (a plan
+// struct), followed by the data that the struct's pointers refer to.
 type image struct{ data []byte }
 
 func (i *image) add(data []byte) (address uint64) {
@@ -113,7 +113,7 @@ func (c *Container) image(root string) ([]byte, error) {
 	return out.data, nil
 }
 
-// filterFlags are the seccomp(2) flags that only need to be passed through.
+// filterFlags maps the supported OCI seccomp flags to seccomp(2) flags. They need no other handling.
 var filterFlags = map[specs.LinuxSeccompFlag]uint64{
 	specs.LinuxSeccompFlagLog: unix.SECCOMP_FILTER_FLAG_LOG, specs.LinuxSeccompFlagSpecAllow: unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW,
 }

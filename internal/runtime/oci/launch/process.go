@@ -14,7 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
-// process is a child that runs pause/launch.c until it executes the command.
+// process is a container's init process during setup. It runs the code in pause/launch.c until it execs the container's
+// command.
 type process struct {
 	pid    int // 0 when there is no child to kill
 	socket *os.File
@@ -109,8 +110,8 @@ func (p *process) wait() (status unix.WaitStatus, err error) {
 	return status, err
 }
 
-// send sends r to the process. To join a PID namespace, the process forks, and send replaces p.pid with the child's
-// PID.
+// send sends r to the init process. If r asks the process to join a PID namespace, the process has to fork, so send
+// updates p.pid to the PID of the forked child.
 func (p *process) send(r request) error {
 	if err := binary.Write(p.socket, binary.NativeEndian, r); err != nil {
 		return err
@@ -136,7 +137,8 @@ func (p *process) proceed() error {
 	return err
 }
 
-// report reads the process's next message: a value, or the letter of the step that failed and its errno.
+// report reads the next result from the init process. If a setup step failed, the error identifies the step and wraps
+// its errno.
 func (p *process) report() (int, error) {
 	var report struct{ Step, Value int32 }
 	if err := binary.Read(p.socket, binary.NativeEndian, &report); err != nil {

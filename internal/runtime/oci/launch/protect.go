@@ -38,8 +38,8 @@ func (r *rootfs) copyMount(fd int, recursive uint) (int, error) {
 	return r.keep(unix.OpenTree(fd, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH|recursive))
 }
 
-// hide masks files with /dev/null and directories with an empty one. It fails if /dev/null is not the null device, even
-// if paths is empty.
+// hide masks the given paths by mounting /dev/null over files and an empty directory over directories. It always
+// verifies first that the container's /dev/null is the real null device.
 func (r *rootfs) hide(paths []string) error {
 	null, err := r.find("/dev/null", unix.RESOLVE_NO_SYMLINKS)
 	if err != nil {

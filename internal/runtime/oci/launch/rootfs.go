@@ -36,9 +36,9 @@ func (r *rootfs) keep(fd int, err error) (int, error) {
 	return fd, err
 }
 
-// hostMount returns a copy of the host's mount at a path, including submounts if flags has MS_REC. A copy of a shared
-// mount starts in the same peer group, which would propagate the container's mounts to the host, so its propagation is
-// changed.
+// hostMount returns a detached clone of the host's mount at path, including submounts if flags contains MS_REC. It sets
+// the given propagation on the clone. Otherwise a clone of a shared mount would propagate the container's mounts back
+// to the host.
 func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int, err error) {
 	how := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC)
 	if flags&unix.MS_REC != 0 {
@@ -57,8 +57,8 @@ func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int
 	return tree, nil
 }
 
-// enter mounts the root file system in the container's mount namespace, which is a copy of the minimal namespace from
-// mountns.JoinBare.
+// enter mounts the container's root file system at a temporary mount point in the container's mount namespace. That
+// namespace starts out nearly empty (see mountns.JoinBare).
 func (r *rootfs) enter(config *configs.Config) (err error) {
 	propagation := uint64(unix.MS_PRIVATE)
 	if config.RootPropagation&unix.MS_SLAVE != 0 {

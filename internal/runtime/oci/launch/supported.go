@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrUnsupported marks configurations that only libcontainer can start.
+// ErrUnsupported means that this package does not support the configuration. The caller should use libcontainer
+// instead.
 var ErrUnsupported = errors.New("left to libcontainer")
 
 func unsupported(what string) error { return fmt.Errorf("%s: %w", what, ErrUnsupported) }
@@ -22,7 +23,8 @@ func unsupported(what string) error { return fmt.Errorf("%s: %w", what, ErrUnsup
 // supported returns an error unless this package implements everything in the configuration. Separate functions check
 // namespaces and mounts.
 func (c *Container) supported() error {
-	// Zero the supported fields in a copy; anything left, including fields of later libcontainer versions, is unsupported.
+	// Clear the supported fields in a copy of the config. Any field that is still set is unsupported. This also catches
+	// fields that future libcontainer versions add.
 	rest := *c.Config
 	rest.Rootfs, rest.RootPropagation, rest.Readonlyfs = "", 0, false
 	rest.Mounts, rest.Devices, rest.MaskPaths, rest.ReadonlyPaths = nil, nil, nil, nil
@@ -82,7 +84,8 @@ func supportedNamespaces(all configs.Namespaces) error {
 	return nil
 }
 
-// supportedPropagation rejects root propagation to the host, which would require a copy of the host's mount namespace.
+// supportedPropagation accepts only the default and rslave propagation for the container's root. Propagating mounts to
+// the host is unsupported, because the container's mount namespace is not a copy of the host's.
 func supportedPropagation(root int) error {
 	if root != 0 && root != unix.MS_SLAVE|unix.MS_REC {
 		return unsupported("propagation of mounts to the host")
@@ -91,7 +94,7 @@ func supportedPropagation(root int) error {
 }
 
 func supportedMounts(all []*configs.Mount) error {
-	// /proc must be mounted first, because mayMount can protect it only from later mounts.
+	// Require /proc to be the first mount. mayMount rejects mounts into /proc, but only once /proc is mounted.
 	if len(all) == 0 || all[0].Device != "proc" || !slices.ContainsFunc(all, isDev) {
 		return unsupported("no /proc as the first mount, or no /dev")
 	}

@@ -17,8 +17,8 @@ var handled = map[string]bool{
 	"AppArmorProfile": true, "Rlimits": true, "Version": true, "Labels": true,
 }
 
-// TestOtherFieldsAreRefused sets each field of the configuration, also those of later versions of libcontainer.
-func TestOtherFieldsAreRefused(t *testing.T) {
+// TestUnsupportedFieldsAreRejected sets each field of the configuration, including future libcontainer fields.
+func TestUnsupportedFieldsAreRejected(t *testing.T) {
 	kind := reflect.TypeFor[configs.Config]()
 	for i := range kind.NumField() {
 		var config configs.Config
@@ -47,7 +47,7 @@ func TestOtherFieldsAreRefused(t *testing.T) {
 	}
 }
 
-func TestMountsAreRefused(t *testing.T) {
+func TestUnsupportedMountsAreRejected(t *testing.T) {
 	proc := &configs.Mount{Device: "proc", Destination: "/proc"}
 	dev := &configs.Mount{Device: "tmpfs", Destination: "/dev", Data: "mode=755"}
 	for name, c := range map[string]struct {

@@ -110,7 +110,7 @@ func TestRejectedManifestsLeaveTheTag(t *testing.T) {
 	f.expect(201, "PUT /v2/"+strings.Repeat("n", 200)+"/manifests/1", good)
 }
 
-func TestAnSBOMWithAnImageConfigIsNoImage(t *testing.T) {
+func TestSBOMWithImageConfigIsNotAnImage(t *testing.T) {
 	f := open(t, t.TempDir())
 	f.push("1", "x", "")
 	typed := func(mediaType string) string { return `{"mediaType":"` + mediaType + `",` + descriptor("x")[1:] }

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These types mirror the sock_diag(7) structures. A netlink library is not an option, because the socket may come from
-// another process.
+// These types mirror the sock_diag(7) structures. A netlink library would open its own socket, but this package may
+// have to use a socket created by another process (see SocketFunc).
 type (
 	socketID struct {
 		SourcePort, DestinationPort [2]byte // big-endian
@@ -66,8 +66,9 @@ func findPeer(socket SocketFunc, client, server netip.AddrPort) (peer, error) {
 		return peer{}, err
 	}
 	_, err = binary.Decode(buf[:n], binary.NativeEndian, &r)
-	// Require an established socket with an inode: the lookup can fall back to a listening socket, and a closed socket
-	// is reported with UID 0.
+	// Accept only an established socket that has an inode. If the connection is not found, the kernel may return a
+	// listening socket instead. A closed socket has no inode and is reported with UID 0, so it would be mistaken for
+	// root's.
 	if err != nil || r.Header.Type != unix.SOCK_DIAG_BY_FAMILY || r.State != unix.BPF_TCP_ESTABLISHED || r.Inode == 0 {
 		return peer{}, errNoPeer
 	}

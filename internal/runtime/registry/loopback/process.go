@@ -17,11 +17,11 @@ type process struct {
 	binary  string // base name of the executable
 }
 
-// check returns an error if p is in a pod, or is a node agent, which connects on behalf of pods. self is the server's
-// own process.
+// check returns an error if the client process p runs in a pod. It also rejects proa and kubelet processes, because
+// they open connections on behalf of pods. self is the server's own process.
 func (p process) check(self process) error {
 	if p.binary == self.binary || slices.Contains([]string{"proa", "kubelet"}, p.binary) {
-		return errors.New("access denied for port forwards, probes and nodes of other clusters")
+		return errors.New("access denied for connections made by proa or a kubelet, such as port forwards, probes and image pulls by other clusters")
 	}
 	// Exempt the server's own cgroups, because the server itself may run in a pod.
 	own := strings.Split(self.cgroups, "\n")
@@ -36,8 +36,8 @@ func (p process) check(self process) error {
 // readProcess reads an open /proc/PID directory. The open handle refers to the same process even if the PID is reused.
 func readProcess(dir *os.Root) (process, error) {
 	cgroups, err := dir.ReadFile("cgroup")
-	// Readlink fails for an exiting process. That must be an error, because the process may already have left its
-	// cgroups.
+	// Do not ignore the Readlink error, which occurs if the process is exiting. Such a process may already have left
+	// its pod's cgroups, and would be mistaken for a host process.
 	binary, binaryErr := dir.Readlink("exe")
 	return process{string(cgroups), filepath.Base(strings.TrimSuffix(binary, " (deleted)"))}, errors.Join(err, binaryErr)
 }

@@ -1,4 +1,5 @@
-// Package loopback serves HTTP on the host's loopback addresses to root and one other user, without credentials.
+// Package loopback serves HTTP on the host's loopback addresses. Only root and one configured user have access, and
+// they need no credentials. These clients are denied:
 //
 //	client                              recognized by
 //	another user                        the owner of its socket
@@ -84,8 +85,8 @@ func IsHost(host string) bool {
 	return slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, (&url.URL{Host: host}).Hostname())
 }
 
-// checkHeaders rejects browser requests. Browsers send Origin or Sec-Fetch-Site with every request to localhost, and
-// DNS rebinding results in a different Host.
+// checkHeaders rejects requests from web browsers. It detects them by the Origin or Sec-Fetch-Site header, which
+// browsers always send to localhost. It also requires a localhost Host header, to prevent DNS rebinding attacks.
 func checkHeaders(r *http.Request) error {
 	switch {
 	case !IsHost(r.Host):

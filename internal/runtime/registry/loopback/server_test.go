@@ -62,7 +62,7 @@ func TestOnlyRootAndTheOwnerAreServed(t *testing.T) {
 	}
 }
 
-func TestAClosedSocketIsNotRoots(t *testing.T) {
+func TestClosedSocketIsNotAttributedToRoot(t *testing.T) {
 	c, err := net.Dial("tcp", listenAnywhere(t)[0].Addr().String())
 	if err != nil {
 		t.Fatal(err)

@@ -14,8 +14,9 @@ import (
 // garbage collection.
 var buildTag = lazyPattern(`^tilt-[0-9a-f]{16}$`)
 
-// Collect removes uploads, manifests and blobs older than cutoff, unless they are reachable from a protected tag (see
-// repository.permanent) or a manifest in keep. If any repository is unreadable, no blob is removed.
+// Collect garbage collects uploads, manifests and blobs that are older than cutoff. It retains everything that is
+// reachable from a tag (except outdated Tilt builds) or from a manifest in the keep set. If any repository is
+// unreadable, no blob is removed.
 func (s *Storage) Collect(cutoff time.Time, keep map[digest.Digest]bool) error {
 	s.expireUploads(cutoff)
 	s.mu.Lock()
@@ -40,7 +41,7 @@ func (s *Storage) Collect(cutoff time.Time, keep map[digest.Digest]bool) error {
 	return sweep(filepath.Join(s.dir, blobsDir), needed, cutoff)
 }
 
-// prune removes a repository's unreachable manifests, and returns the digests that it still needs.
+// prune removes a repository's unreachable manifests, and returns the digests that the repository still references.
 func (s *Storage) prune(name string, cutoff time.Time, keep map[digest.Digest]bool) (map[digest.Digest]bool, error) {
 	r, err := s.load(name)
 	if err != nil {
@@ -55,8 +56,8 @@ func (s *Storage) prune(name string, cutoff time.Time, keep map[digest.Digest]bo
 	return live, s.save(name, r)
 }
 
-// live returns the digests reachable, through children and referrers, from manifests that have a protected tag, are newer than
-// cutoff or are in keep.
+// live returns the digests that must survive garbage collection. The roots are the manifests in r.permanent, those in
+// the keep set, and those newer than cutoff. Their children and referrers are included recursively.
 func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[digest.Digest]bool {
 	queue := r.permanent()
 	referrers := map[digest.Digest][]digest.Digest{}
@@ -76,8 +77,8 @@ func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[dige
 	return live
 }
 
-// permanent returns the manifests that a tag protects from garbage collection. Every tag does so except superseded Tilt build
-// tags.
+// permanent returns the tagged manifests, which are exempt from garbage collection. The Tilt development tool creates a
+// new tag for every build, so only its newest tag counts.
 func (r repository) permanent() (all []digest.Digest) {
 	var newest Manifest
 	for tag, d := range r.Tags {

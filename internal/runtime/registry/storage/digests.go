@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Digests lists the blob digests of the storage in dir. The storage may be missing or open in another process.
+// Digests lists the digests of the blobs stored in dir, or none if dir does not exist. It is safe to call while another
+// process uses the storage.
 func Digests(dir string) (digests []string, err error) {
 	entries, err := os.ReadDir(filepath.Join(dir, blobsDir))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -21,8 +21,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// maxName is the maximum length of a repository name. It leaves room for the host in an image name and for affixes in a
-// file name, both of which are limited to 255 bytes.
+// maxName is the maximum length of a repository name. The name becomes part of longer image names and file names, which
+// are limited to 255 bytes.
 const maxName = 200
 
 // These patterns implement the name and tag grammar of the OCI distribution specification.
@@ -47,7 +47,7 @@ func CheckName(name string) error {
 // IsTag reports whether a reference to a manifest is a valid tag. Otherwise it must be a digest.
 func IsTag(reference string) bool { return tagPattern().MatchString(reference) }
 
-// repository is the content of a repository's file.
+// repository holds the tags and manifests of one image repository. It is stored as a JSON file.
 type repository struct {
 	Tags      map[string]digest.Digest   `json:"tags,omitempty"`
 	Manifests map[digest.Digest]Manifest `json:"manifests,omitempty"`

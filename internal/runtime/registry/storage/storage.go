@@ -4,8 +4,8 @@
 //	repositories/NAME.json    the tags and manifests of a repository
 //	uploads/ID                unfinished blobs, which do not survive a restart
 //
-// A blob is flushed before it is renamed into place and before a repository refers to it, so a crash leaves at most
-// unreferenced files.
+// A blob is synced to disk before it is renamed into place or referenced by a repository. At worst, a crash therefore
+// leaves unreferenced files.
 package storage
 
 import (
@@ -70,8 +70,8 @@ func (s *Storage) blobPath(d digest.Digest) string {
 	return filepath.Join(s.dir, blobsDir, d.Algorithm().String()+"-"+d.Encoded())
 }
 
-// OpenBlob opens a blob. It also updates the blob's mtime to postpone garbage collection, because a pushing client that
-// finds the blob will refer to it without uploading it again.
+// OpenBlob opens a blob and updates its mtime to postpone garbage collection. A client that finds the blob during a
+// push skips uploading it, so the blob must still exist when the manifest arrives.
 func (s *Storage) OpenBlob(d digest.Digest) (*os.File, error) {
 	if err := checkDigest(d); err != nil {
 		return nil, err

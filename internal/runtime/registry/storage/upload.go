@@ -110,7 +110,7 @@ func (s *Storage) Commit(id string, want digest.Digest) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return os.Rename(u.path, s.blobPath(want)) // PutManifest flushes the directory
+	return os.Rename(u.path, s.blobPath(want)) // the directory is synced later, by PutManifest
 }
 
 func (u *upload) verifyAndFlush(want digest.Digest) error {

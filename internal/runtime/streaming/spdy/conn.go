@@ -100,8 +100,8 @@ func (c *Conn) end() {
 	clear(c.streams)
 }
 
-// Close closes all streams and notifies the client. Serve keeps running until the client closes the connection;
-// otherwise a slow reader would lose the last data.
+// Close closes all streams and sends GOAWAY. It leaves the connection half-open, with Serve still running, until the
+// client closes it. A full close could discard data that a slow client has not read yet.
 func (c *Conn) Close() {
 	c.mu.Lock()
 	open := make([]*Stream, 0, len(c.streams))

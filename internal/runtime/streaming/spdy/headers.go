@@ -23,12 +23,12 @@ const (
 
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
-// headerReader decodes a client's header blocks. Together they form one zlib stream, but SPDY requires a flush after
-// each. A block can therefore be decoded by a pooled decompressor primed with the preceding text, and only that text is
-// kept between blocks.
+// headerReader decodes a client's header blocks. All blocks of a connection form one zlib stream, which is flushed
+// after each block. Instead of keeping a decompressor per connection, headerReader keeps only the recent output, and
+// uses it as the dictionary of a pooled decompressor.
 type headerReader struct {
 	begun bool
-	text  []byte // the most recent text, to which later blocks may refer
+	text  []byte // recently decompressed data, used as the dictionary for the next block
 }
 
 // read decodes one block.
@@ -103,8 +103,8 @@ func parseHeaders(text []byte) (http.Header, error) {
 	return out, nil
 }
 
-// noHeaders returns an empty header block for this side's zlib stream: an uncompressed count of 0, and a flush. It
-// needs no compressor.
+// noHeaders returns a hard-coded, zlib-encoded block with zero headers, so that the server needs no compressor. The
+// block is an uncompressed header count of 0, followed by a flush marker.
 func noHeaders(first bool) []byte {
 	block := []byte{0, 4, 0, 0xfb, 0xff, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}
 	if first {

@@ -86,8 +86,8 @@ func reply(first bool) []byte {
 	return append([]byte{0x80, version, 0, frameReply, 0, 0, 0, byte(4 + len(block)), 0, 0, 0, 1}, block...)
 }
 
-// Whatever a client sends, the connection ends without a panic, and its streams do.
-func TestNonsense(t *testing.T) {
+// Whatever a client sends, the connection and its streams close without a panic.
+func TestMalformedInput(t *testing.T) {
 	var wire bytes.Buffer
 	framer, err := library.NewFramer(&wire, nil)
 	if err != nil {

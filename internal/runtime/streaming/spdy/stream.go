@@ -9,8 +9,8 @@ import (
 // maxUnread is how many unread bytes a stream may buffer before reading from the connection pauses.
 const maxUnread = 1 << 20
 
-// chunkOverhead is the approximate memory cost of queuing a frame, in bytes. It counts as unread data; otherwise
-// one-byte frames could use many times the limit.
+// chunkOverhead is the approximate bookkeeping cost of a queued frame, in bytes. It counts toward the limit on unread
+// data, so that a client cannot exhaust memory with one-byte frames.
 const chunkOverhead = 32
 
 // Stream is a stream that the client has opened. Close closes only the write side.
@@ -22,7 +22,7 @@ type Stream struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	unread  [][]byte
-	waiting int  // bytes in unread, with their overhead
+	waiting int  // total size of the unread chunks, plus chunkOverhead for each
 	noMore  bool // the read side is closed or discarded
 	closed  bool // the write side is closed
 }
