@@ -21,7 +21,7 @@ const repository = "ghcr.io/proa-project/proa"
 // architecture and holds its binary and licenses.
 func writeImage(args []string) error {
 	flags := flag.NewFlagSet("image", flag.ExitOnError)
-	version := flags.String("version", "", "the release")
+	version := flags.String("version", "", "release version")
 	output := flags.String("o", "", "where to write the archive")
 	_ = flags.Parse(args) // Parse exits on an error
 	base, err := baseLayer()

@@ -26,7 +26,7 @@ type component struct {
 // writeInventory writes the third-party notices and the SBOM of binaries.
 func writeInventory(args []string) error {
 	flags := flag.NewFlagSet("inventory", flag.ExitOnError)
-	version := flags.String("version", "", "the release")
+	version := flags.String("version", "", "release version")
 	libraries := flags.String("libraries", "", "the output of `libraries.sh list`")
 	noticesFile := flags.String("notices", "", "where to write the notices")
 	sbomFile := flags.String("sbom", "", "where to write the SBOM")

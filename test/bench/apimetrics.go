@@ -42,7 +42,7 @@ func labelOf(m *dto.Metric, name string) string {
 	return ""
 }
 
-// durations has the cumulative number of requests by verb and upper bound of their duration in seconds.
+// durations holds cumulative request counts, keyed by verb and by bucket upper bound in seconds.
 type durations map[string]map[float64]float64
 
 // requestDurations returns the API server's request duration histograms, excluding watches and other long-running

@@ -34,7 +34,7 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 			}
 			figures, err := run(ctx, o)
 			if err != nil {
-				return fmt.Errorf("measure %s: %w", cmp.Or(executable, "this program"), err)
+				return fmt.Errorf("measure %s: %w", cmp.Or(executable, "the current binary"), err)
 			}
 			if results[i] == nil {
 				results[i] = map[string][]float64{}
@@ -46,14 +46,14 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 			}
 			order = figures
 		}
-		fmt.Fprintf(os.Stderr, "round %d of %d is done\n", round+1, compareRounds)
+		fmt.Fprintf(os.Stderr, "round %d of %d complete\n", round+1, compareRounds)
 	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "FIGURE\tBEFORE\tNOW\tNOW ÷ BEFORE\t")
 	for _, f := range order {
 		before, now := results[0][f.Name], results[1][f.Name]
 		if len(before) == 0 {
-			continue // the other release has no such figure
+			continue // the other release has no such result
 		}
 		f.Value = quantile(now, 0.5)
 		old := quantile(before, 0.5)

@@ -118,7 +118,7 @@ func (b *bench) awaitDense(ctx context.Context, want int) error {
 func (b *bench) checkDense(ctx context.Context) error {
 	_, ready, err := b.densePods(ctx)
 	if err == nil && ready != density {
-		err = fmt.Errorf("%d of %d pods are still Ready after the server's restart", ready, density)
+		err = fmt.Errorf("only %d of %d pods are still Ready after the server restart", ready, density)
 	}
 	return err
 }

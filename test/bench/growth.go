@@ -77,7 +77,7 @@ func (b *bench) objectCosts(ctx context.Context, namespace string, n int) (c obj
 	c.list, err = median(func() error {
 		all, err := maps.List(ctx, metav1.ListOptions{})
 		if err == nil && len(all.Items) < n {
-			err = fmt.Errorf("%d ConfigMaps are listed, not %d", len(all.Items), n)
+			err = fmt.Errorf("listed %d ConfigMaps, want %d", len(all.Items), n)
 		}
 		return err
 	})
@@ -103,7 +103,7 @@ func (b *bench) logTime(ctx context.Context, lines int) (float64, error) {
 		defer r.Close()
 		n, err := io.Copy(io.Discard, r)
 		if err == nil && n < int64(length) {
-			err = fmt.Errorf("the log has %d bytes, not %d", n, length)
+			err = fmt.Errorf("the log has %d bytes, want %d", n, length)
 		}
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 // namespace that routes between pods, so that packets pass through either its rules or proa's.
 type kubeProxy struct {
 	machine *cluster.Machine
-	log     string // its file
+	log     string // path of the log file
 	stop    func()
 }
 
@@ -41,7 +41,7 @@ func startKubeProxy(ctx context.Context, c *cluster.Cluster, node, dir string) (
 
 func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, executable, node, dir string) error {
 	if out, err := k.machine.Command(ctx, "sysctl", "-q", "-w", "net.ipv4.ip_forward=1").CombinedOutput(); err != nil {
-		return fmt.Errorf("let kube-proxy's machine route: %w: %s", err, out)
+		return fmt.Errorf("enable forwarding in kube-proxy's network namespace: %w: %s", err, out)
 	}
 	kubeconfig := filepath.Join(dir, "kube-proxy.kubeconfig")
 	if err := writeKubeconfig(c, k.machine.Host, kubeconfig); err != nil {
@@ -100,7 +100,7 @@ ip -n %[1]s route add %[4]s/32 dev client
 ip -n %[1]s route add %[7]s/32 dev server
 `, k.machine.Name, client.Name, server.Name, from, service, k.machine.Own, server.addr)
 	if out, err := exec.CommandContext(ctx, "sh", "-c", script).CombinedOutput(); err != nil {
-		return fmt.Errorf("connect pods to kube-proxy's machine: %w: %s", err, out)
+		return fmt.Errorf("connect pods to kube-proxy's network namespace: %w: %s", err, out)
 	}
 	return nil
 }

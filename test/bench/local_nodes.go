@@ -8,7 +8,7 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// localNodes compares the cold starts of clusters with one and with three nodes, in turns.
+// localNodes compares the cold start times of one-node and three-node clusters, alternating between them.
 func localNodes(ctx context.Context, _ *bench, _ options) ([]Figure, error) {
 	var one, three []float64
 	for range 5 {

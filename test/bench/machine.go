@@ -137,7 +137,7 @@ func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 
 // idle measures the CPU time of a node whose pods do nothing.
 func (b *bench) idle(ctx context.Context) ([]Figure, error) {
-	const pods, window = 10, 2 * time.Minute // in which Go collects garbage at least once
+	const pods, window = 10, 2 * time.Minute // long enough for at least one garbage collection
 	names, _, err := b.runPods(ctx, pods)
 	if err != nil {
 		return nil, err
@@ -150,9 +150,9 @@ func (b *bench) idle(ctx context.Context) ([]Figure, error) {
 	return []Figure{atMost(fmt.Sprintf("idle CPU with %d pods", pods), share*100, "% of a core", 0.5)}, err
 }
 
-// churn measures how much memory stays after many pods have come and gone.
+// churn measures how much memory is retained after many pods are created and deleted.
 func (b *bench) churn(ctx context.Context) ([]Figure, error) {
-	const rounds, pods, rest = 18, 100, 15 * time.Minute // in which every informer begins a new watch
+	const rounds, pods, rest = 18, 100, 15 * time.Minute // long enough for every informer to restart its watch
 	time.Sleep(settle)
 	before, _ := b.pss()
 	for range rounds {

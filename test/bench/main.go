@@ -32,23 +32,23 @@ type options struct {
 	nodes    int      // simulated nodes
 	pods     int      // pods on them
 	imageMiB int      // unpacked size of the image of the pull part
-	quick    bool     // of the pull and template parts
+	quick    bool     // shorten the pull and template parts
 	against  string   // another release's binary to compare with
 }
 
 func main() {
 	var o options
 	var bursts, only string
-	flag.IntVar(&o.rounds, "rounds", 30, "pods that are started one by one")
-	flag.StringVar(&bursts, "bursts", "30,100", "pods that are created at once")
-	flag.StringVar(&only, "only", "", "parts to measure, of "+strings.Join(partNames(), ",")+" (default all)")
+	flag.IntVar(&o.rounds, "rounds", 30, "number of pods to start sequentially")
+	flag.StringVar(&bursts, "bursts", "30,100", "comma-separated numbers of pods to create concurrently")
+	flag.StringVar(&only, "only", "", "comma-separated parts to run, from "+strings.Join(partNames(), ",")+" (default all)")
 	flag.StringVar(&o.page, "page", "", "also write the report to this file, as Markdown")
-	flag.StringVar(&o.profiles, "profiles", "", "write a CPU profile of the server during each part to this folder")
-	flag.IntVar(&o.nodes, "nodes", 1000, "simulated nodes of the scale part")
-	flag.IntVar(&o.pods, "pods", 30000, "pods on the simulated nodes")
-	flag.IntVar(&o.imageMiB, "image-mib", 960, "unpacked size of the image of the pull part")
-	flag.BoolVar(&o.quick, "quick", false, "leave podman and containerd out of the pull part, and the concurrent copies out of the template part")
-	flag.StringVar(&o.against, "against", "", "compare with this program of another release, in turns")
+	flag.StringVar(&o.profiles, "profiles", "", "write a CPU profile of the server for each part to this directory")
+	flag.IntVar(&o.nodes, "nodes", 1000, "number of simulated nodes in the scale part")
+	flag.IntVar(&o.pods, "pods", 30000, "number of pods on the simulated nodes")
+	flag.IntVar(&o.imageMiB, "image-mib", 960, "unpacked image size in MiB for the pull part")
+	flag.BoolVar(&o.quick, "quick", false, "skip podman and containerd in the pull part, and the concurrent copies in the template part")
+	flag.StringVar(&o.against, "against", "", "path to another release's binary to compare with, in alternating runs")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -91,7 +91,7 @@ func (o *options) parse(bursts, only string) error {
 	}
 	for name := range strings.FieldsFuncSeq(only, isComma) {
 		if !slices.Contains(partNames(), name) {
-			return fmt.Errorf("-only: no part %q; there are %s", name, strings.Join(partNames(), ", "))
+			return fmt.Errorf("-only: unknown part %q; valid parts are %s", name, strings.Join(partNames(), ", "))
 		}
 		o.only = append(o.only, name)
 	}
@@ -169,7 +169,7 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 	if err := importImage(ctx, c, dir); err != nil {
 		return figures, err
 	}
-	b, err := newBench(context.WithoutCancel(ctx), c) // after an interrupt it still has to see its pods go
+	b, err := newBench(context.WithoutCancel(ctx), c) // the watch must still observe pod deletions after an interrupt
 	if err != nil {
 		return figures, err
 	}

@@ -29,13 +29,13 @@ const (
 	changePause = 1500 * time.Millisecond
 )
 
-// Ports of the pod that serves, and of its services.
+// Ports of the server pod and its services.
 const (
 	webPort, otherWebPort, servicePort = 8080, 8081, 80
 	iperfPort                          = 5201
 )
 
-// route is a way from clients to a server.
+// route is a network path from clients to a server.
 type route struct {
 	clients    *cluster.Machine // where they run; nil: on the node
 	addr       netip.Addr
@@ -147,13 +147,13 @@ func (n *networkBench) prepare(ctx context.Context) error {
 	if err := n.startServers(ctx); err != nil {
 		return err
 	}
-	for _, r := range n.routes { // until the rules are there
+	for _, r := range n.routes { // wait until the rules are programmed
 		port := r.web
 		if r.service != "" {
 			port = webPort
 		}
 		if out, err := r.clients.Command(ctx, n.httpload, "await", r.url(r.web), strconv.Itoa(int(port))).CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: %s\nkube-proxy ended its log with:\n%s", err, out, proxy.logEnd())
+			return fmt.Errorf("%w: %s\nkube-proxy log tail:\n%s", err, out, proxy.logEnd())
 		}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// networkLaps has what was measured in each round, by route.
+// networkLaps holds each round's measurements, by route.
 type networkLaps struct{ throughput, rate, p50, p99, change [routeCount][]float64 }
 
 // figures returns all results except the throughput, with the suffix with appended to their names.
@@ -71,7 +71,7 @@ func (n *networkBench) iperf(ctx context.Context, r route) (float64, error) {
 	return gigabits, err
 }
 
-// iperfResult reads what iperf3 --json prints, also when it fails.
+// iperfResult parses the output of iperf3 --json, including that of a failed run.
 func iperfResult(out []byte) (gigabits float64, err error) {
 	var result struct {
 		Error string
@@ -136,14 +136,14 @@ func (n *networkBench) changeEndpoint(ctx context.Context, r route) (float64, er
 	defer stop()
 	lines := bufio.NewScanner(out)
 	if !lines.Scan() {
-		return 0, fmt.Errorf("%s does not answer", r.url(r.web))
+		return 0, fmt.Errorf("%s does not respond", r.url(r.web))
 	}
 	began := time.Now()
 	if _, err := slices.Update(ctx, slice, metav1.UpdateOptions{}); err != nil {
 		return 0, err
 	}
 	if !lines.Scan() {
-		return 0, fmt.Errorf("port %d of the endpoint is not reached by %s", *port, r.url(r.web))
+		return 0, fmt.Errorf("endpoint port %d is not reachable through %s", *port, r.url(r.web))
 	}
 	at, err := strconv.ParseInt(lines.Text(), 10, 64)
 	return time.Unix(0, at).Sub(began).Seconds() * 1000, err

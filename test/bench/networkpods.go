@@ -62,14 +62,14 @@ func processIn(namespace string) (pid string, err error) {
 			return strings.Split(path, "/")[2], nil
 		}
 	}
-	return "", fmt.Errorf("no process is in the network namespace %q", namespace)
+	return "", fmt.Errorf("no process found in network namespace %q", namespace)
 }
 
 // lastAddr returns the highest address of an IPv4 range that is not its broadcast address.
 func lastAddr(podCIDR string) (netip.Addr, error) {
 	r, err := netip.ParsePrefix(podCIDR)
 	if err != nil || !r.Addr().Is4() {
-		return netip.Addr{}, fmt.Errorf("the node's range of pods is %q: want IPv4", podCIDR)
+		return netip.Addr{}, fmt.Errorf("the node's pod CIDR is %q: want IPv4", podCIDR)
 	}
 	a := r.Masked().Addr().As4()
 	last := binary.BigEndian.Uint32(a[:]) | (1<<(32-r.Bits()) - 1)

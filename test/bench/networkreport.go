@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// networkRounds has what each round measured. A route that was not measured has none.
+// networkRounds holds each round's result, by route. A route that was not measured has none.
 type networkRounds struct {
 	Proa      []float64 `json:"proa"`
 	KubeProxy []float64 `json:"kubeProxy,omitempty"`
@@ -51,7 +51,7 @@ func (f Figure) ratio(rounds []float64) string {
 	return fmt.Sprintf("%.2f", f.Value/quantile(rounds, 0.5))
 }
 
-// networkHeading begins the section of docs/reference/benchmarks.md that has the figures of the network part.
+// networkHeading is the heading of the network results in docs/reference/benchmarks.md.
 const networkHeading = "\n## Services compared with kube-proxy\n"
 
 func (r Report) networkSection(figures []Figure) []byte {

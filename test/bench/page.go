@@ -86,7 +86,7 @@ func replaceSection(sections []byte, heading string, section []byte) []byte {
 	return slices.Concat(before, []byte(heading), section, after)
 }
 
-// cutSection returns what is before the first heading of a section, and the rest.
+// cutSection splits the page before its first section heading.
 func cutSection(page []byte) (before, rest []byte) {
 	if i := bytes.Index(page, []byte("\n## ")); i >= 0 {
 		return page[:i], page[i:]

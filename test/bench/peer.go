@@ -8,7 +8,7 @@ import (
 
 const (
 	peerRounds = 10
-	peerPods   = 10 // of the burst, and while memory is measured
+	peerPods   = 10 // pods in the burst and during the memory measurement
 	peerLines  = 10_000
 	peerLine   = "one line of the log has a hundred bytes, so that ten thousand of them are the megabyte that is asked"
 	peerLog    = peerLines * (len(peerLine) + 1)

@@ -15,8 +15,8 @@ import (
 // profiled is how many seconds at the start of each part are profiled.
 const profiled = 8
 
-// profile takes a CPU profile of the server into DIR/part.pprof while the part is
-// measured; wait returns when it is written. Without a directory nothing happens.
+// profile writes a CPU profile of the server to DIR/part.pprof while the part runs; wait blocks until it is written. It
+// does nothing if dir is empty.
 func (b *bench) profile(ctx context.Context, dir, part string) (wait func() error, err error) {
 	if dir == "" {
 		return func() error { return nil }, nil

@@ -78,7 +78,7 @@ func untilStarted(ctx context.Context, logFile string, ask func() error) error {
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {
 			log, _ := os.ReadFile(logFile)
-			return fmt.Errorf("%w\nThe log ends with:\n%s", err, log[max(0, len(log)-2048):])
+			return fmt.Errorf("%w\nLog tail:\n%s", err, log[max(0, len(log)-2048):])
 		}
 	}
 }

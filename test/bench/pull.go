@@ -84,7 +84,7 @@ func comparePulls(ctx context.Context, suffix string, rounds int, own *puller, o
 	return figures, nil
 }
 
-// alternate measures the pullers in turns. Each starts and ends with no dirty pages.
+// alternate measures the pullers in alternating rounds. Each pull starts and ends with no dirty pages.
 func alternate(ctx context.Context, rounds int, pullers []*puller) (map[*puller][]float64, error) {
 	seconds := map[*puller][]float64{}
 	for range rounds {
@@ -125,7 +125,7 @@ func (b *bench) ownPuller(ref string, cpu *[]float64) *puller {
 			_, err := b.cluster.Proa(ctx, "image", "rm", ref)
 			for deadline := time.Now().Add(patience); err == nil && layers() > others; time.Sleep(100 * time.Millisecond) {
 				if time.Now().After(deadline) {
-					return errors.New("the layers of the removed image are still there")
+					return errors.New("the removed image's layers still exist")
 				}
 			}
 			return err
@@ -170,8 +170,8 @@ func pipelinePuller(registry *pullRegistry, dir string) *puller {
 	}
 }
 
-// forEachLayer returns a function that runs a script for all layers at once. Its arguments are the layer's URL and a path
-// below dir.
+// forEachLayer returns a function that runs a script for all layers concurrently. The script's arguments are the
+// layer's URL and a path below dir.
 func forEachLayer(registry *pullRegistry, script, dir string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		var g errgroup.Group
@@ -180,7 +180,7 @@ func forEachLayer(registry *pullRegistry, script, dir string) func(context.Conte
 				url := registry.URL + "/v2/bench/blobs/" + layer.String()
 				out, err := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", script, "-", url, filepath.Join(dir, layer.Encoded())).CombinedOutput()
 				if err != nil {
-					return fmt.Errorf("%s: %w: %s (it needs the packages curl and isal)", script, err, out)
+					return fmt.Errorf("%s: %w: %s (requires the curl and isal packages)", script, err, out)
 				}
 				return nil
 			})

@@ -30,7 +30,7 @@ type Figure struct {
 	// Containerd and Official are the same for containerd with runc, and for kube-apiserver with etcd.
 	Containerd float64 `json:"containerd,omitempty"`
 	Official   float64 `json:"official,omitempty"`
-	// Network has the rounds of a figure of the network part, whose median is Value; nil = a figure of another part.
+	// Network holds the per-round results of a network benchmark, whose median is Value. It is nil for other parts.
 	Network *networkRounds `json:"network,omitempty"`
 }
 
@@ -103,7 +103,7 @@ func (r Report) table(to io.Writer) {
 	w.Flush()
 }
 
-// split returns the figures of proa alone, and those of the network part.
+// split returns the proa-only results and the network results.
 func (r Report) split() (alone, network []Figure) {
 	for _, f := range r.Figures {
 		switch {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Each kind of runs writes its own figures and keeps those of the other.
-func TestThePageKeepsWhatWasNotMeasured(t *testing.T) {
+// Each kind of run updates its own results and preserves the others.
+func TestPageUpdatePreservesOtherResults(t *testing.T) {
 	report := func(name string) Report { return Report{Figures: []Figure{{Name: name, Value: 1, Unit: "s"}}} }
 	page := report("start").update(nil, "")
 	page = report("nodes").update(page, "scale")

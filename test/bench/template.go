@@ -157,7 +157,7 @@ func (t *templateBench) check(ctx context.Context, c *cluster.Cluster) (containe
 	response, _ := client.Discovery().RESTClient().Post().AbsPath("/apis/bench.example.org/v1/namespaces/default/kind0s").
 		Body([]byte(`{"apiVersion": "bench.example.org/v1", "kind": "Kind0", "metadata": {"name": "a"}}`)).DoRaw(ctx)
 	if !strings.Contains(string(response), "denied the request") {
-		return nil, fmt.Errorf("the webhook has not responded: %s", response)
+		return nil, fmt.Errorf("the webhook did not deny the request: %s", response)
 	}
 	return containers, nil
 }

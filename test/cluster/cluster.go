@@ -68,7 +68,7 @@ func New(dir string) (*Cluster, error) {
 // Binary returns the path of the proa to test: $PROA_BIN, or bin/proa.
 func Binary() (string, error) {
 	if os.Geteuid() != 0 {
-		return "", fmt.Errorf("a cluster needs root: run with sudo")
+		return "", fmt.Errorf("starting a cluster requires root: run with sudo")
 	}
 	binary := os.Getenv("PROA_BIN")
 	if binary == "" {
@@ -144,7 +144,7 @@ func (c *Cluster) command(ctx context.Context, stdin []byte, args ...string) (st
 // EvictForMemory holds flags that limit eviction to memory pressure, so that pods survive a nearly full disk.
 var EvictForMemory = []string{"--eviction-hard", "memory.available<100Mi"}
 
-// flags returns Args, and EvictForMemory unless the node has settings of its own.
+// flags returns Args, plus EvictForMemory unless the node has custom settings.
 func (c *Cluster) flags() []string {
 	if _, err := os.Stat(filepath.Join(c.Data, "kubelet.yaml")); err == nil {
 		return c.Args
@@ -161,7 +161,7 @@ func (c *Cluster) Up(ctx context.Context) error {
 	}
 	if _, err := c.Proa(ctx, args...); err != nil {
 		log, _ := os.ReadFile(filepath.Join(c.Data, "log", "proa.log"))
-		return fmt.Errorf("%w\nThe log ends with:\n%s", err, log[max(0, len(log)-4096):])
+		return fmt.Errorf("%w\nLog tail:\n%s", err, log[max(0, len(log)-4096):])
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (c *Cluster) join(ctx context.Context, server *Cluster, node string, url ..
 	}
 	_, command, found := strings.Cut(printed, "proa join ")
 	if !found {
-		return fmt.Errorf("proa token create printed no command: %s", printed)
+		return fmt.Errorf("proa token create printed no join command: %s", printed)
 	}
 	args := append([]string{"join", "--node-name", node}, strings.Fields(command)...)
 	_, err = c.Proa(ctx, append(args, c.flags()...)...)

@@ -54,7 +54,7 @@ ip -n %[1]s route add default via %[3]s
 `, m.Name, m.link(), m.Host, m.Own, bits, noDAD(net))
 	if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
 		_ = m.Remove()
-		return nil, fmt.Errorf("make machine %s: %w: %s", name, err, out)
+		return nil, fmt.Errorf("create network namespace %s: %w: %s", name, err, out)
 	}
 	return m, nil
 }
@@ -76,7 +76,7 @@ func (m *Machine) Remove() error {
 	_ = exec.Command("ip", "link", "del", m.link()).Run() // it may not exist
 	out, err := exec.Command("ip", "netns", "del", m.Name).CombinedOutput()
 	if err != nil && !strings.Contains(string(out), "No such file") {
-		return fmt.Errorf("remove machine %s: %w: %s", m.Name, err, out)
+		return fmt.Errorf("remove network namespace %s: %w: %s", m.Name, err, out)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (m *Machine) Heal(ctx context.Context) error { return m.filter(ctx, "delete
 
 func (m *Machine) filter(ctx context.Context, rules string) error {
 	if out, err := m.Command(ctx, "nft", rules).CombinedOutput(); err != nil {
-		return fmt.Errorf("packet filter of machine %s: %w: %s", m.Name, err, out)
+		return fmt.Errorf("update packet filter in network namespace %s: %w: %s", m.Name, err, out)
 	}
 	return nil
 }

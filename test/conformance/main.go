@@ -29,7 +29,7 @@ func main() {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 	case errors.Is(err, context.Canceled):
-		fmt.Fprintln(os.Stderr, "ended; the same command goes on from here")
+		fmt.Fprintln(os.Stderr, "interrupted; run the same command to resume")
 		os.Exit(130)
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "conformance:", err)
@@ -64,20 +64,20 @@ func parse(args []string) (config, error) {
 	f := flag.NewFlagSet("conformance", flag.ContinueOnError)
 	f.BoolVar(&c.node, "node", false, "run the node suite (test/e2e_node), except the specs in node-exclusions.txt")
 	f.StringVar(&c.selection.Focus, "focus", "", "run the tests whose names match this regular expression")
-	f.StringVar(&c.selection.Skip, "skip", "", "and don't match this one")
-	f.BoolVar(&c.selection.Any, "any", false, "choose among all of the suite's tests, not just the conformance tests")
-	f.IntVar(&c.parallel, "parallel", 4, "tests at a time; most of a test's time is waiting")
-	f.IntVar(&c.nodes, "nodes", 2, "nodes of the cluster, one or two; some tests need two")
-	f.IntVar(&c.hosts, "hosts", 6, "with -node, independent test nodes among which the serial tests are divided")
-	f.BoolVar(&c.dual, "dual", false, "give pods and services addresses of both families, IPv4 first")
-	f.DurationVar(&c.limit, "limit", 15*time.Minute, "the longest that one test may take")
-	f.BoolVar(&c.keep, "keep", false, "use the cluster of the last run, and leave it running")
-	f.BoolVar(&c.rerun, "rerun", false, "keep what passed the last time and run the rest again")
-	f.BoolVar(&c.list, "list", false, "show the tests' names and run nothing")
-	f.StringVar(&c.root, "root", filepath.Join("..", ".."), "folder of proa's source, with bin/proa in it")
-	f.StringVar(&c.state, "state", "", "folder for the cluster and the results (default .cache/conformance in the source)")
-	f.StringVar(&c.cache, "cache", filepath.Join(cache, "proa", "conformance"), "folder for what is made once a version: the test program and the images")
-	f.StringVar(&c.drivers, "drivers", "", "folder with hostpathplugin and the sidecars csi-provisioner, csi-attacher ..., for the tests of CSI drivers")
+	f.StringVar(&c.selection.Skip, "skip", "", "skip the tests whose names match this regular expression")
+	f.BoolVar(&c.selection.Any, "any", false, "select from all of the suite's tests, not just the conformance tests")
+	f.IntVar(&c.parallel, "parallel", 4, "number of tests to run concurrently; tests spend most of their time waiting")
+	f.IntVar(&c.nodes, "nodes", 2, "number of cluster nodes, 1 or 2; some tests require 2")
+	f.IntVar(&c.hosts, "hosts", 6, "with -node, number of independent test nodes to shard the serial tests across")
+	f.BoolVar(&c.dual, "dual", false, "run a dual-stack cluster, IPv4 first")
+	f.DurationVar(&c.limit, "limit", 15*time.Minute, "timeout per test")
+	f.BoolVar(&c.keep, "keep", false, "reuse the previous run's cluster, and leave it running")
+	f.BoolVar(&c.rerun, "rerun", false, "keep the previous run's passed and skipped results, and rerun the other tests")
+	f.BoolVar(&c.list, "list", false, "list the tests without running them")
+	f.StringVar(&c.root, "root", filepath.Join("..", ".."), "proa source directory, containing bin/proa")
+	f.StringVar(&c.state, "state", "", "directory for cluster data and results (default .cache/conformance under -root)")
+	f.StringVar(&c.cache, "cache", filepath.Join(cache, "proa", "conformance"), "cache directory for the test binary and images, which are built once per version")
+	f.StringVar(&c.drivers, "drivers", "", "directory containing hostpathplugin and its sidecars (csi-provisioner, csi-attacher, ...), for the CSI driver tests")
 	if err := f.Parse(args); err != nil {
 		return c, err
 	}

@@ -20,8 +20,8 @@ var registries = []string{"registry.k8s.io", "k8s.gcr.io", "gcr.io", "public.ecr
 // digestName is the image that the suite pulls by digest.
 const digestName = "test-image-digest"
 
-// publish puts every image that the suite asks for into a registry on loopback,
-// and returns the reference of the one that it pulls by digest.
+// publish pushes every image that the suite needs to a loopback registry, and returns the reference of the image that
+// the suite pulls by digest.
 func publish(ctx context.Context, r *registrytest.Registry, out string) (byDigest string, err error) {
 	all, err := suiteImages(ctx, out)
 	if err != nil {

@@ -34,12 +34,12 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.focus, "focus", "", "only tests that match this")
-	flag.StringVar(&o.skip, "skip", "", "no tests that match this")
+	flag.StringVar(&o.focus, "focus", "", "run only tests that match this regular expression")
+	flag.StringVar(&o.skip, "skip", "", "skip tests that match this regular expression")
 	flag.BoolVar(&o.benchmark, "benchmark", false, "run the suite's benchmarks instead of its tests")
-	flag.StringVar(&o.endpoint, "endpoint", "", "another runtime's CRI socket, with its registries set up by hand (default: a proa runtime of our own)")
-	flag.StringVar(&o.report, "report", "", "put the result into this document")
-	flag.StringVar(&o.out, "out", ".cache/critest", "folder for the suite's binary and its raw reports")
+	flag.StringVar(&o.endpoint, "endpoint", "", "CRI socket of an external runtime, whose registries must be configured manually (default: start a proa runtime)")
+	flag.StringVar(&o.report, "report", "", "write the results into this Markdown document")
+	flag.StringVar(&o.out, "out", ".cache/critest", "directory for the suite's binary and its raw reports")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -78,7 +78,7 @@ func run(ctx context.Context, o options) error {
 		defer r.stop()
 		o.endpoint = r.endpoint
 	} else {
-		fmt.Println("images are at", registry.Host, "for", strings.Join(registries, ", "))
+		fmt.Println("serving images at", registry.Host, "as a mirror of", strings.Join(registries, ", "))
 	}
 	failed := command(ctx, out, suite, suiteArgs(o, out, byDigest)...)
 	if o.benchmark {
@@ -86,7 +86,7 @@ func run(ctx context.Context, o options) error {
 	}
 	results, err := readReport(filepath.Join(out, rawReport))
 	if err != nil {
-		return fmt.Errorf("%w (the suite: %w)", err, failed)
+		return fmt.Errorf("%w (suite error: %w)", err, failed)
 	}
 	results.print(os.Stdout)
 	if o.report != "" {

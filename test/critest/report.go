@@ -24,7 +24,7 @@ type test struct {
 	Took   time.Duration
 }
 
-// ginkgoReport is what we read of ginkgo's JSON report.
+// ginkgoReport is the subset of Ginkgo's JSON report that this command reads.
 type ginkgoReport []struct {
 	SpecReports []struct {
 		ContainerHierarchyTexts []string
@@ -46,7 +46,7 @@ func readReport(path string) (results, error) {
 		return results{}, fmt.Errorf("read %s: %w", path, err)
 	}
 	if len(report) == 0 {
-		return results{}, errors.New("the suite reported nothing")
+		return results{}, errors.New("the suite's report is empty")
 	}
 	var r results
 	for _, s := range report[0].SpecReports {
@@ -86,10 +86,10 @@ func (r results) print(w io.Writer) {
 		len(r.tests)-r.count("passed")-r.count("skipped"), r.count("skipped"))
 }
 
-// marker ends the part of the document that is written by hand.
+// marker separates the manually maintained part of the document from the generated part.
 const marker = "<!-- written by test/critest from here on -->\n"
 
-// write puts the result into a document, below what is written by hand.
+// write writes the results into a document, below the marker.
 func (r results) write(path string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -188,7 +188,7 @@ func TestRevocationAndKeyRotation(t *testing.T) {
 	s.kubectl("exec", "far", "--", "ping", "-c1", "-w20", s.pod("near").Status.PodIP)
 }
 
-// TestKeyRotationWithFailures has a server that is killed, an agent that is down and then cut off, and a restore.
+// TestKeyRotationWithFailures covers a killed server, an agent that is down and then partitioned, and a restore.
 func TestKeyRotationWithFailures(t *testing.T) {
 	if os.Getenv("PROA_TORTURE") == "" {
 		t.Skip("takes minutes; set PROA_TORTURE=1")

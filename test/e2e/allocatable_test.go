@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reserved memory is out of the pods' reach, even if they have no limits of their own.
+// Pods cannot use reserved memory, even if they set no limits.
 func TestPodsCannotUseReservedMemory(t *testing.T) {
 	t.Parallel()
 	var host unix.Sysinfo_t

@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-func TestABackupBringsBackTheVolumesOfAnAgent(t *testing.T) {
+func TestBackupRestoresAgentVolumes(t *testing.T) {
 	s, _, second := twoNodes(t)
 	proa := func(c *cluster.Cluster, succeeds bool, args ...string) string {
 		t.Helper()

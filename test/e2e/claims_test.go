@@ -18,7 +18,7 @@ import (
 	"k8s.io/dynamic-resource-allocation/kubeletplugin"
 )
 
-// cdiDir is where container runtimes look for what drivers say about their devices.
+// cdiDir is where container runtimes look for the drivers' CDI specs.
 const cdiDir = "/var/run/cdi"
 
 // deviceDriver is a DRA driver whose devices set the environment variable DEVICE_<claim>.
@@ -79,9 +79,9 @@ func (d *deviceDriver) preparedClaims() int {
 	return len(d.prepared)
 }
 
-// TestResourceClaims has a DRA driver, as drivers are written, prepare the device of a pod that does
-// not go through the scheduler. The pod waits until the claim is its own and the driver runs, keeps
-// the device when the server is killed, and releases it when it is deleted.
+// TestResourceClaims uses a conventional DRA driver to prepare a device for a pod that bypasses the scheduler. The pod
+// waits until the claim is reserved for it and the driver is running, keeps the device when the server is killed, and
+// releases it on deletion.
 func TestResourceClaims(t *testing.T) {
 	s := alone(t)
 	d := &deviceDriver{s: s, name: s.namespace + ".example.com", prepared: map[types.UID]bool{}}

@@ -37,7 +37,7 @@ func newPlugged(t *testing.T) plugged {
 		if _, err := exec.LookPath("apt-get"); err == nil {
 			t.Fatal("the CNI plugins are missing; hack/setup.sh test installs them")
 		}
-		t.Skip("install the reference CNI plugins by your system's packages")
+		t.Skip("install the reference CNI plugins with your system's package manager")
 	}
 	c, err := newCluster(t.TempDir())
 	if err != nil {
@@ -52,7 +52,7 @@ func newPlugged(t *testing.T) plugged {
 		if rules, err := exec.Command("iptables-save", "-t", "nat").Output(); err != nil || strings.Contains(string(rules), p.name) {
 			t.Errorf("rules of host ports left: %v\n%s", err, rules)
 		}
-		if err := exec.Command("ip", "link", "del", p.name).Run(); err != nil { // it is the plugin's, which keeps it
+		if err := exec.Command("ip", "link", "del", p.name).Run(); err != nil { // the plugin owns the bridge and does not delete it
 			t.Error(err)
 		}
 	})

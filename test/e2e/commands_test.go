@@ -77,9 +77,8 @@ func TestPullPoliciesAndDigests(t *testing.T) {
 	s.contains(s.kubectl("describe", "pod", "asks"), `Pulling image "says:1"`, `Successfully pulled image "says:1"`)
 }
 
-// A program that puts itself in the background ends its container, again and again. The
-// user must see the exit code 0 and the back-off.
-func TestDaemonizingProgram(t *testing.T) {
+// A process that daemonizes makes its container exit repeatedly. The user must see exit code 0 and the back-off.
+func TestDaemonizingProcess(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	s.apply(`

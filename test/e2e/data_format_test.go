@@ -16,9 +16,9 @@ import (
 // every kind of object, without its images. Objects in it name this path.
 const format1Home = "/tmp/proa-3deaca6"
 
-// TestDataOfFormat1 checks that nothing is lost of a data directory that the release of format 1 wrote:
-// in the directory where it was written, and in another one while the old directory still exists.
-func TestDataOfFormat1(t *testing.T) {
+// TestDataFormat1 checks that a format 1 data directory loads without data loss, both at its original path and at
+// another path while the original still exists.
+func TestDataFormat1(t *testing.T) {
 	if entries, _ := os.ReadDir(format1Home); len(entries) > 0 {
 		t.Fatalf("%s is not empty: remove it, the test needs this path", format1Home)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestABudgetReadsTheScaleOfACustomResource(t *testing.T) {
+func TestPDBReadsCustomResourceScale(t *testing.T) {
 	s := begin(t)
 	s.apply(`
 apiVersion: apiextensions.k8s.io/v1

@@ -21,7 +21,7 @@ spec:
 `
 )
 
-// resolve asks, from within a pod, for the addresses of a name.
+// resolve looks up a name from inside a pod.
 func (s *session) resolve(pod, kind, name string) string {
 	s.Helper()
 	out, _ := s.cluster.Kubectl(s.Context(), "-n", s.namespace, "exec", pod, "--", "nslookup", "-type="+kind, name)
@@ -75,7 +75,7 @@ spec: {type: ExternalName, externalName: web.NAMESPACE.svc.cluster.local}
 			t.Errorf("%s %s: %s, want %s", c.kind, c.name, got, c.want)
 		}
 	}
-	// By the search list: busybox's nslookup leaves it out for names with a dot.
+	// Resolve through the search list, which busybox's nslookup ignores for names that contain a dot.
 	for name, want := range map[string]string{
 		"web": cluster, "web." + s.namespace: cluster, "web." + s.namespace + ".svc": cluster, "first.pods": web, "elsewhere": cluster,
 	} {
@@ -86,7 +86,7 @@ spec: {type: ExternalName, externalName: web.NAMESPACE.svc.cluster.local}
 	s.contains(s.kubectl("exec", "asks", "--", "wget", "-qO-", "http://first.pods:8080"), "first")
 }
 
-// reverse is the name of an IPv4 address.
+// reverse returns the reverse DNS name of an IPv4 address.
 func reverse(addr string) string {
 	parts := strings.Split(addr, ".")
 	slices.Reverse(parts)

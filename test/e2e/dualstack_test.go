@@ -23,8 +23,7 @@ metadata: {name: web, namespace: NAMESPACE}
 spec: {podSelector: {matchLabels: {app: web}}, ingress: [{from: [{podSelector: {matchLabels: {app: friend}}}]}]}
 `
 
-// TestDualStack has a cluster whose pods have an IPv4 and an IPv6 address: services, names,
-// node ports and policies hold for both.
+// TestDualStack checks that Services, DNS, node ports and network policies work over both IPv4 and IPv6.
 func TestDualStack(t *testing.T) {
 	c, err := newCluster(t.TempDir())
 	if err != nil {
@@ -44,7 +43,7 @@ func TestDualStack(t *testing.T) {
 		out, err := s.cluster.Kubectl(t.Context(), "-n", s.namespace, "exec", from, "--", "timeout", "2", "wget", "-qO-", "http://"+to)
 		return err == nil && strings.TrimSpace(out) == "web"
 	}
-	targets := []string{"six"} // a name with an IPv6 address alone
+	targets := []string{"six"} // an IPv6-only name
 	for _, ip := range web.Status.PodIPs {
 		targets = append(targets, netip.AddrPortFrom(netip.MustParseAddr(ip.IP), 8080).String())
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// TestEphemeral checks that an ephemeral cluster ends with the shell that called it, also if that is
-// killed, and leaves nothing behind.
+// TestEphemeral checks that an ephemeral cluster stops when the calling shell exits or is killed, and leaves nothing
+// behind.
 func TestEphemeral(t *testing.T) {
 	for name, start := range map[string]string{
 		"up": `"$PROA" up --ephemeral --data-dir "$DATA" >"$DATA.kubeconfig"`,

@@ -18,11 +18,11 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// outsideEtcd is an etcd of its own, the program of the module that we embed, at an
-// address of the host. It takes clients with a certificate alone.
+// outsideEtcd is an external etcd, built from the module that proa embeds, listening on a host address. It requires
+// client certificates.
 type outsideEtcd struct {
 	url           string
-	ca, cert, key string // files of a client
+	ca, cert, key string // paths of the client's TLS files
 	tls           *tls.Config
 }
 
@@ -106,7 +106,7 @@ func freeAddressAt(t *testing.T, at netip.Addr) string {
 	return l.Addr().String()
 }
 
-// keys that etcd has below a prefix.
+// keys returns the number of etcd keys with the prefix.
 func (e *outsideEtcd) keys(t *testing.T, prefix string) int64 {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{e.url}, TLS: e.tls})
@@ -142,7 +142,7 @@ func TestExternalEtcd(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(c.Data, "etcd")); err == nil {
 		t.Error("there is an etcd of our own beside it")
 	}
-	// Which etcd it is, the folder knows: no flag may be forgotten.
+	// The data directory records the etcd settings, so that omitting the flags is harmless.
 	killProa(t, c)
 	c.Args = usual
 	up(t, c)
@@ -159,7 +159,7 @@ func TestExternalEtcd(t *testing.T) {
 	}
 }
 
-// TestTwoServersOnAnExternalEtcd checks that either server is enough when the state is elsewhere.
+// TestTwoServersOnAnExternalEtcd checks that either server alone is sufficient with an external etcd.
 func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 	second := onMachine(t)
 	e := startEtcd(t, second.Machine.Host)
@@ -182,7 +182,7 @@ func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 	if _, err := second.Kubectl(t.Context(), "wait", "--for=condition=Ready", "pod/after", "--timeout="+patience.String()); err != nil {
 		t.Fatal(err)
 	}
-	s.proa(first, "why after", "on node second", "nothing is blocking the pod") // by way of the other server
+	s.proa(first, "why after", "on node second", "nothing is blocking the pod") // through the other server
 	up(t, first)
 	s.proa(first, "status", "second")
 	if err := second.Down(t.Context(), true); err != nil {

@@ -11,8 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// smallDisk is a cluster whose data folder is a disk of its own: 1.5 GiB of
-// which little is really there.
+// smallDisk returns a session on a cluster whose data directory is on a dedicated, sparse 1.5 GiB disk.
 func smallDisk(t *testing.T, settings string) *session {
 	t.Helper()
 	c, err := newCluster(t.TempDir())
@@ -44,7 +43,7 @@ func smallDisk(t *testing.T, settings string) *session {
 	return onCluster(t, c)
 }
 
-// A full disk evicts the pod that exceeds its request by most, with an event.
+// Disk pressure evicts the pod that exceeds its request the most, and records an event.
 func TestEvictionUnderDiskPressure(t *testing.T) {
 	t.Parallel()
 	s := smallDisk(t, `
@@ -84,7 +83,7 @@ evictionPressureTransitionPeriod: 1s
 	}
 }
 
-// Critical pods end last, within the time that is reserved for them.
+// Critical pods are terminated last, within the time reserved for them.
 func TestNodeShutdown(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
@@ -118,7 +117,7 @@ func TestNodeShutdown(t *testing.T) {
 	})
 }
 
-// Sysctls that may harm other pods are refused unless the node's configuration allows them.
+// Unsafe sysctls are rejected unless the node's configuration allows them.
 func TestForbiddenSysctls(t *testing.T) {
 	t.Parallel()
 	s := begin(t)

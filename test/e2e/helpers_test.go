@@ -25,7 +25,7 @@ type session struct {
 	namespace string
 }
 
-// begin makes a namespace that goes with the test.
+// begin creates a namespace that is deleted when the test finishes.
 func begin(t *testing.T) *session {
 	t.Helper()
 	name := strings.ToLower(strings.NewReplacer("_", "-", "/", "-").Replace(t.Name()))
@@ -38,7 +38,7 @@ func begin(t *testing.T) *session {
 		s.describeFailure()
 		_ = client.CoreV1().Namespaces().Delete(context.Background(), s.namespace, metav1.DeleteOptions{})
 	})
-	// The account that pods run as comes a moment later.
+	// The default service account is created asynchronously.
 	s.awaitAccount()
 	return s
 }
@@ -53,7 +53,7 @@ func (s *session) describeFailure() {
 	s.Log(logs, pods, tail(filepath.Join(s.cluster.Data, "log", "proa.log"), 30), tail(filepath.Join(s.cluster.Data, "log", "keeper.log"), 30))
 }
 
-// tail is the end of a log.
+// tail returns the last lines of a log file.
 func tail(file string, lines int) string {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *session) awaitAccount() {
 	})
 }
 
-// kubectl must succeed.
+// kubectl runs a kubectl command that must succeed, and returns its output.
 func (s *session) kubectl(args ...string) string {
 	s.Helper()
 	out, err := s.cluster.Kubectl(s.Context(), append([]string{"-n", s.namespace}, args...)...)
@@ -81,7 +81,7 @@ func (s *session) kubectl(args ...string) string {
 	return out
 }
 
-// rejected must fail; what it printed is returned.
+// rejected runs a kubectl command that must fail, and returns its output.
 func (s *session) rejected(args ...string) string {
 	s.Helper()
 	out, err := s.cluster.Kubectl(s.Context(), append([]string{"-n", s.namespace}, args...)...)
@@ -98,7 +98,7 @@ func (s *session) apply(manifest string) {
 	}
 }
 
-// until polls for something that must become true.
+// until polls until the condition is true, and fails the test on timeout.
 func (s *session) until(what string, is func() bool) {
 	s.Helper()
 	within(s, patience, what, is)
@@ -113,7 +113,7 @@ func (s *session) pod(name string) *v1.Pod {
 	return p
 }
 
-// await polls the pod until it is there, and as wanted.
+// await polls until the pod exists and satisfies the condition.
 func (s *session) await(name, what string, is func(*v1.Pod) bool) (found *v1.Pod) {
 	s.Helper()
 	s.until("pod "+name+" "+what, func() bool {

@@ -6,7 +6,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-// testImages are what the tests pull, by the names on docker.io.
+// testImages returns the images that the tests pull, keyed by their docker.io names.
 func testImages() (map[string]*imagetest.Built, error) {
 	all := map[string]*imagetest.Built{}
 	for name, build := range map[string]func() (*imagetest.Built, error){
@@ -21,8 +21,8 @@ func testImages() (map[string]*imagetest.Built, error) {
 	return all, nil
 }
 
-// tools is busybox with what it lacks to look at a container from the inside; its
-// processes run as "app", who is in the group "extra". suid is id(1), setuid root.
+// tools returns busybox with extra tools for inspecting a container from the inside. Its processes run as the user
+// "app", a member of the group "extra". suid is a setuid-root id(1).
 func tools() (*imagetest.Built, error) {
 	base, err := imagetest.BusyboxLayer()
 	if err != nil {
@@ -47,7 +47,7 @@ func tools() (*imagetest.Built, error) {
 	}})
 }
 
-// says is an image with an entrypoint, arguments, a variable and a folder of its own.
+// says returns an image that sets an entrypoint, arguments, environment variables and a working directory.
 func says() (*imagetest.Built, error) {
 	base, err := imagetest.BusyboxLayer()
 	if err != nil {

@@ -69,7 +69,7 @@ func TestMissingCommand(t *testing.T) {
 	}
 }
 
-func TestACorruptArchiveIsRefused(t *testing.T) {
+func TestCorruptArchiveIsRejected(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "bad.tar")
 	if err := os.WriteFile(path, []byte(strings.Repeat("not an archive ", 100)), 0o600); err != nil {

@@ -20,11 +20,11 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-// slowly stands before a registry and holds back the layers of one image at a time.
+// slowly is registry middleware that stalls the pull of one image at a time.
 type slowly struct {
 	mu   sync.Mutex
-	gate chan struct{} // closed: nothing is held back
-	held chan struct{} // gets a token for every request that is
+	gate chan struct{} // requests block until it is closed
+	held chan struct{} // receives a value for each stalled request
 }
 
 func (g *slowly) close() {
@@ -52,10 +52,8 @@ func (g *slowly) serve(next http.Handler) http.Handler {
 	})
 }
 
-// TestKillsInEveryPhase has a pod in each phase of its life at the moment of a kill
-// of the server, of the keeper, and of both: no instance of a container runs twice,
-// none stays behind, no exit code is lost, and every pod goes on as if nothing had
-// been.
+// TestKillsInEveryPhase kills the server, the keeper, and both, with a pod in each lifecycle phase. No container
+// instance may run twice or leak, no exit code may be lost, and every pod must continue unaffected.
 func TestKillsInEveryPhase(t *testing.T) {
 	t.Parallel()
 	c, err := newCluster(t.TempDir())
@@ -93,7 +91,7 @@ type killing struct {
 	before     map[string]*v1.Pod
 }
 
-// begins is how every container begins: with a line in a file of its own.
+// begins is the prefix of every container's script. It appends a line to a per-container file.
 const begins = "echo begins >> /v/$NAME; "
 
 func (k *killing) manifest(name, script, more string) string {
@@ -118,7 +116,7 @@ func (k *killing) prepare() {
 	}
 	<-k.gate.held
 	k.until("the init container runs", func() bool { return read(k.dir, "init") != "" })
-	// Held, so that the exit code can be read once it has ended.
+	// Add a finalizer, so that the exit code can be read after the pod terminates.
 	k.kubectl("patch", "pod", "ending", "--type=merge", "-p", `{"metadata":{"finalizers":["example.com/wait"]}}`)
 	k.kubectl("delete", "pod", "ending", "--wait=false")
 	k.until("the pod that ends got its signal", func() bool { return strings.Contains(read(k.dir, "ending"), "ends") })
@@ -146,7 +144,7 @@ func (k *killing) kill(victim string) {
 		if err := os.WriteFile(filepath.Join(k.dir, name), nil, 0o600); err != nil {
 			k.Fatal(err)
 		}
-		time.Sleep(200 * time.Millisecond) // one container ends while nobody looks, others a moment later
+		time.Sleep(200 * time.Millisecond) // one container exits unobserved, the others shortly afterwards
 	}
 	k.gate.open()
 	if victim != "keeper" {
@@ -168,7 +166,7 @@ func (k *killing) goesOn() {
 		}
 	}
 	for _, name := range []string{"runs", "exits", "inits", "pulls", "resized", "init", "ending"} {
-		k.until(name+" has begun", func() bool { return read(k.dir, name) != "" }) // a moment after it runs
+		k.until(name+" has begun", func() bool { return read(k.dir, name) != "" }) // written shortly after the container starts
 		if got := strings.Count(read(k.dir, name), "begins"); got != 1 {
 			k.Errorf("%s began %d times", name, got)
 		}
@@ -196,7 +194,7 @@ func (k *killing) nothingLeft() {
 	})
 }
 
-// own is busybox under another name, with a layer that no other image has.
+// own returns a busybox image with a unique layer.
 func (k *killing) own() *imagetest.Built {
 	k.Helper()
 	base, err := imagetest.BusyboxLayer()
@@ -210,7 +208,7 @@ func (k *killing) own() *imagetest.Built {
 	return b
 }
 
-// newServer serves until the test ends, also while requests hang.
+// newServer starts an HTTP server that stops when the test finishes, even if requests are hanging.
 func newServer(t *testing.T, h http.Handler) string {
 	t.Helper()
 	server := httptest.NewServer(h)
@@ -218,7 +216,7 @@ func newServer(t *testing.T, h http.Handler) string {
 	return server.URL
 }
 
-// process finds the one whose command line begins with these words.
+// process returns the PID of the process whose command line starts with words.
 func process(s *session, words ...string) (pid int) {
 	s.Helper()
 	s.until(strings.Join(words, " ")+" runs", func() bool {
@@ -234,13 +232,12 @@ func process(s *session, words ...string) (pid int) {
 	return pid
 }
 
-// Processes of pods are killed by the host, pause among them, at the start, in the
-// midst and at the end of their pods' lives.
-func TestKilledProcessesOfPods(t *testing.T) {
+// Pod processes, including pause, are killed from the host while their pods are starting, running and terminating.
+func TestKilledPodProcesses(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	n := 0
-	sleep := func() string { // a process that can be told by its number
+	sleep := func() string { // each process is identifiable by its argument
 		n++
 		return fmt.Sprintf("    image: busybox:1.28\n    command: [sleep, \"9000%02d\"]\n", n)
 	}

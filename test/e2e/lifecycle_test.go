@@ -12,7 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// shares gives the containers of a manifest a folder of the test's at /v.
+// shares mounts a test directory at /v in the manifest's containers.
 func shares(t *testing.T, manifest string) (string, string) {
 	t.Helper()
 	dir := t.TempDir()

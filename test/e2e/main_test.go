@@ -18,14 +18,14 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// patience bounds every wait for something that must come.
+// patience is the timeout for every wait.
 const patience = 60 * time.Second
 
 var (
 	shared   *cluster.Cluster
 	client   kubernetes.Interface
-	registry *registrytest.Registry // stands as the mirror of docker.io
-	private  *registrytest.Registry // asks for a password
+	registry *registrytest.Registry // mirrors docker.io
+	private  *registrytest.Registry // requires credentials
 )
 
 func TestMain(m *testing.M) {
@@ -94,7 +94,7 @@ func startRegistries() (err error) {
 	return nil
 }
 
-// newCluster makes a cluster that knows docker.io by the registry on loopback alone.
+// newCluster creates a cluster that pulls docker.io images only from the loopback registry.
 func newCluster(dir string) (*cluster.Cluster, error) {
 	c, err := cluster.New(dir)
 	if err != nil {
@@ -107,7 +107,7 @@ func newCluster(dir string) (*cluster.Cluster, error) {
 	return c, errors.Join(os.WriteFile(filepath.Join(c.Data, "registries.yaml"), []byte(config), 0o600), provideCredentials(c.Data))
 }
 
-// provideCredentials installs a credential provider that has the password for the images below provided/ of the private registry.
+// provideCredentials installs a credential provider for the private registry's images under provided/.
 func provideCredentials(dataDir string) error {
 	config := fmt.Sprintf(`apiVersion: kubelet.config.k8s.io/v1
 kind: CredentialProviderConfig
@@ -126,14 +126,14 @@ echo '{"apiVersion": "credentialprovider.kubelet.k8s.io/v1", "kind": "Credential
 	)
 }
 
-// leftovers of a cluster that is down: what still carries its name.
+// leftovers lists the resources that a stopped cluster has leaked, identified by name.
 func leftovers(c *cluster.Cluster) string {
 	var found []string
 	for file, what := range map[string]string{"/proc/self/mountinfo": "mount", "/proc/net/dev": "link"} {
 		data, _ := os.ReadFile(file)
 		for line := range strings.Lines(string(data)) {
 			if strings.Contains(line, " "+c.Data+" ") {
-				continue // a disk that the test brought along
+				continue // a disk that the test mounted
 			}
 			if strings.Contains(line, c.Data) || strings.Contains(line, c.ID()) {
 				found = append(found, what+": "+line)

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// A folder of a disk that is not mounted looks like a cluster without state. Started on
-// that, the node would remove the data of pods that the API does not know.
-func TestAMissingStateRemovesNothing(t *testing.T) {
+// A directory whose disk is not mounted looks like a cluster without state. If the node started from it, it would
+// delete the data of pods that are unknown to the API.
+func TestMissingStateDeletesNoData(t *testing.T) {
 	s := alone(t)
 	s.apply(busybox("kept", "echo said; sleep 3600", ""))
 	pod := s.ready("kept")

@@ -105,8 +105,8 @@ func TestHostNamespaces(t *testing.T) {
 	}
 }
 
-// A pod that is bound to the node without the scheduler is refused by the node if its host port is in use.
-func TestNodeRefusesHostPortInUse(t *testing.T) {
+// The node rejects a pod that bypasses the scheduler if its host port is in use.
+func TestNodeRejectsHostPortInUse(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	ports := "    ports: [{containerPort: 80, hostPort: 38902}]\n"

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestANodeJoinsAFullClusterAfterARangeIsAdded(t *testing.T) {
+func TestNodeJoinsFullClusterAfterPodCIDRIsAdded(t *testing.T) {
 	c, err := newCluster(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

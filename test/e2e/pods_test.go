@@ -8,7 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Containers of a pod share its ports: of two servers on the same one, the second fails.
+// Containers in a pod share ports, so the second server to bind the same port fails.
 func TestPortConflictInPod(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
@@ -188,7 +188,7 @@ spec:
     volumeMounts: [{name: v, mountPath: /v}]
 `)
 	s.ready("polite")
-	// Open before the deletion: the pod's end takes less time than a client's start.
+	// Open the log stream before the deletion, because the pod terminates faster than a client starts.
 	follow, err := s.client.CoreV1().Pods(s.namespace).GetLogs("polite", &v1.PodLogOptions{Follow: true}).Stream(t.Context())
 	if err != nil {
 		t.Fatal(err)

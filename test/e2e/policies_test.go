@@ -17,8 +17,8 @@ metadata: {name: captive, namespace: NAMESPACE}
 spec: {podSelector: {matchLabels: {app: captive}}, policyTypes: [Egress]}
 `
 
-// TestNetworkPolicies checks that policies hold from a pod's first packet, that probes pass them,
-// and that they end with their objects.
+// TestNetworkPolicies checks that policies apply from a pod's first packet, do not block probes, and stop applying when
+// they are deleted.
 func TestNetworkPolicies(t *testing.T) {
 	t.Parallel()
 	s := begin(t)

@@ -18,11 +18,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// probed is a server of the test's that a pod on the host's network is probed by.
+// probed is a test server that receives the probes of a host-network pod.
 type probed struct {
 	*httptest.Server
 	resp  atomic.Int32 // status code; 0 hangs
-	flaps atomic.Bool  // every other answer is 500
+	flaps atomic.Bool  // every other response is 500
 
 	mu    sync.Mutex
 	asked []time.Time
@@ -165,8 +165,8 @@ func TestProbeTypes(t *testing.T) {
 	}
 }
 
-// offBeat is the median distance of intervals from what they should be: one busy
-// moment of the machine counts no more than another.
+// offBeat returns the median deviation of the intervals from period, so that a brief load spike on the host does not
+// skew the result.
 func offBeat(times []time.Time, period time.Duration) time.Duration {
 	var off []time.Duration
 	for i := 1; i < len(times); i++ {
@@ -176,9 +176,8 @@ func offBeat(times []time.Time, period time.Duration) time.Duration {
 	return off[len(off)/2]
 }
 
-// A probe's own grace period takes the place of the pod's; a failing startup probe
-// ends the container, too.
-func TestGracePeriodOfProbes(t *testing.T) {
+// A probe's grace period overrides the pod's. A failing startup probe also kills the container.
+func TestProbeGracePeriod(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	fails := "{exec: {command: [sh, -c, 'echo no luck; exit 1']}, periodSeconds: 1, failureThreshold: 2, terminationGracePeriodSeconds: 1}"

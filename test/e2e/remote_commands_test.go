@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// proa runs a command on a machine, and checks that it succeeds and prints all the texts.
+// proa runs a command on a node, and checks that it succeeds and prints all the given strings.
 func (s *session) proa(on *cluster.Cluster, command string, prints ...string) string {
 	s.Helper()
 	out, err := on.Proa(s.Context(), strings.Fields(command)...)
@@ -50,7 +50,7 @@ func commandsForOtherNodes(s *session, first string, second *cluster.Cluster) {
 	s.proaFails(s.cluster, "image import --node second "+os.DevNull, "node second: ", "not a usable image archive")
 	s.proaFails(s.cluster, "image import --node absent "+archive, `node absent: nodes "absent" not found`)
 
-	// A node knows its own pods. For all else it needs the rights of a user.
+	// A node can report on its own pods. Everything else requires a user's permissions.
 	s.proa(second, "why web", "on node second", "Running")
 	s.proa(second, "timeline web", "web")
 	s.proaFails(second, "why near", "is not on this node", "--kubeconfig")

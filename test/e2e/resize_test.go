@@ -9,7 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// resize asks for other resources of containers, each as "name requests limits".
+// resize returns the kubectl arguments that resize containers, each given as its name followed by its resources as
+// JSON.
 func resize(pod string, containers ...string) []string {
 	var list []string
 	for _, c := range containers {
@@ -19,8 +20,8 @@ func resize(pod string, containers ...string) []string {
 	return []string{"patch", "pod", pod, "--subresource=resize", "-p", `{"spec":{"containers":[` + strings.Join(list, ",") + `]}}`}
 }
 
-// limits that hold for a container, as it sees them: memory in bytes, CPU time in
-// microseconds of 100 ms, and its share as requested.
+// limits returns a container's cgroup limits as seen from inside it: memory in bytes, and CPU quota in microseconds per
+// 100 ms.
 func (s *session) limits(pod, container string) string {
 	s.Helper()
 	const look = "cd /sys/fs/cgroup; if [ -d memory ]; then cat memory/memory.limit_in_bytes cpu/cpu.cfs_quota_us; else cat memory.max; cut -d' ' -f1 cpu.max; fi"
@@ -78,7 +79,7 @@ spec:
 		t.Errorf("the sidecar has %q", got)
 	}
 
-	// A limit below what is used is not tried, and said to be so until it is taken back.
+	// A limit below current usage is not applied, and is reported as an error until it is reverted.
 	s.kubectl(resize("sized", `a {"requests":{"memory":"8Mi"},"limits":{"memory":"8Mi"}}`)...)
 	p = s.await("sized", "says that it can't shrink", func(p *v1.Pod) bool { return findCondition(p, v1.PodResizeInProgress).Reason == v1.PodReasonError })
 	c := findCondition(p, v1.PodResizeInProgress)

@@ -15,8 +15,7 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// alone is a session on a cluster of its own, for tests that kill it; settings
-// are its node's configuration.
+// alone returns a session on a dedicated cluster, for tests that kill it. settings is the node's configuration.
 func alone(t *testing.T, settings ...string) *session {
 	t.Helper()
 	c, err := newCluster(t.TempDir())
@@ -61,7 +60,7 @@ func up(t *testing.T, c *cluster.Cluster) {
 }
 
 // While the server is killed and restarted, running pods continue, exit codes are kept, and deleted pods are removed.
-func TestKillingTheServerEndsNoPod(t *testing.T) {
+func TestPodsSurviveServerKill(t *testing.T) {
 	s := alone(t)
 	s.apply(busybox("lives", "i=0; while :; do i=$((i+1)); echo line $i; sleep 0.1; done", ""))
 	s.apply(busybox("ends", "sleep 2; exit 5", "  restartPolicy: Never"))
@@ -96,8 +95,8 @@ func TestKillingTheServerEndsNoPod(t *testing.T) {
 	s.gone("lives")
 }
 
-// What a machine's restart does to pods, `down` and `up` do too.
-func TestPodsComeBackAfterDownAndUp(t *testing.T) {
+// `down` followed by `up` affects pods like a host reboot.
+func TestPodsRestartAfterDownAndUp(t *testing.T) {
 	s := alone(t)
 	s.apply(busybox("back", "echo began; sleep 3600", ""))
 	s.apply(busybox("done", "echo finished", "  restartPolicy: Never"))
@@ -117,12 +116,12 @@ func TestPodsComeBackAfterDownAndUp(t *testing.T) {
 		t.Errorf("after down and up: UID %s, %d restarts; want %s, 1", after.UID, after.Status.ContainerStatuses[0].RestartCount, before.UID)
 	}
 	s.contains(s.kubectl("logs", "back"), "began")
-	// The runtime has lost the earlier containers, their logs are there.
+	// The runtime has lost the previous containers, but their logs remain.
 	s.contains(s.kubectl("logs", "back", "--previous"), "began")
 	s.contains(s.kubectl("logs", "done"), "finished")
 }
 
-func TestKillingTheKeeperEndsNoPod(t *testing.T) {
+func TestPodsSurviveKeeperKill(t *testing.T) {
 	s := alone(t)
 	s.apply(busybox("kept", "i=0; while :; do i=$((i+1)); echo line $i; sleep 0.1; done", ""))
 	before := s.ready("kept")
@@ -159,7 +158,7 @@ spec:
 `)
 	before := s.ready("lost")
 	s.contains(s.kubectl("exec", "lost", "-c", "c", "--", "ps"), "/pause")
-	// The pause process is the parent, in the pod's PID namespace, of what was orphaned there.
+	// The pause process adopts the orphans in the pod's PID namespace.
 	pid := pauseOf(t, s.kubectl("exec", "lost", "-c", "c", "--", "readlink", "/proc/self/ns/net"))
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -218,10 +217,10 @@ func TestStatusOfTheSharedCluster(t *testing.T) {
 	}
 }
 
-// running reports whether a process with that text in its command line is there.
+// running reports whether any process has text in its command line.
 func running(text string) bool { return len(processes(text)) > 0 }
 
-// processes are those with the text in their command line, as ps shows them.
+// processes returns the processes whose command line contains text, as ps shows them.
 func processes(text string) (found []string) {
 	paths, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, p := range paths {

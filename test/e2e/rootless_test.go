@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 )
 
-// ordinaryUser is a user of this machine who may not become root, with a home and cgroups of their own.
+// ordinaryUser is an unprivileged user on this host, with a home directory and delegated cgroups.
 type ordinaryUser struct {
 	*testing.T
 	name, home string
@@ -29,7 +29,7 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 			t.Fatalf("%v: install the packages uidmap and passt", err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "proa-user-") // not t.TempDir, which root alone may enter
+	dir, err := os.MkdirTemp("", "proa-user-") // only root may enter t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 		u.root("chmod 666 /dev/net/tun")
 		t.Cleanup(func() { u.root(fmt.Sprintf("chmod %o /dev/net/tun", info.Mode().Perm())) })
 	}
-	roots, _ := filepath.Glob("/sys/fs/cgroup/*/cgroup.procs") // v1; the pattern is good
+	roots, _ := filepath.Glob("/sys/fs/cgroup/*/cgroup.procs") // v1; the pattern is valid
 	if _, err := os.Stat("/sys/fs/cgroup/cgroup.procs"); err == nil {
 		roots = []string{"/sys/fs/cgroup/cgroup.procs"}
 	}
@@ -67,7 +67,7 @@ func (u *ordinaryUser) root(script string) {
 	}
 }
 
-// run has the user run a script, and returns what it printed.
+// run runs a script as the user and returns its output.
 func (u *ordinaryUser) run(script string) string {
 	u.Helper()
 	join := ""
@@ -121,8 +121,8 @@ spec:
   ports: [{name: a, port: 80, targetPort: 8080, nodePort: 32123}, {name: b, port: 18123, targetPort: 8080}]
 `
 
-// TestOrdinaryUser is a first session of a user who is not root.
-func TestOrdinaryUser(t *testing.T) {
+// TestRootlessUser covers a new user's first session in rootless mode.
+func TestRootlessUser(t *testing.T) {
 	u := newOrdinaryUser(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -189,7 +189,7 @@ func TestOrdinaryUser(t *testing.T) {
 	}
 	processes, _ := exec.Command("ps", "-u", u.name, "-o", "stat=,args=").Output() // fails if there are none
 	for line := range strings.Lines(string(processes)) {
-		if !strings.HasPrefix(line, "Z") { // ended, and not reaped yet
+		if !strings.HasPrefix(line, "Z") { // ignore zombies
 			t.Errorf("still runs: %s", line)
 		}
 	}

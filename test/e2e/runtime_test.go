@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// startRuntime runs a container runtime alone, as another runtime would be found on
-// the machine, and returns where it listens. It has the quickstart image.
+// startRuntime starts a standalone runtime that stands in for an external one, and returns its endpoint. The runtime
+// has the quickstart image.
 func startRuntime(t *testing.T) (runtime *cluster.Cluster, endpoint string) {
 	t.Helper()
 	runtime, err := cluster.New(t.TempDir())
@@ -55,8 +55,8 @@ func startRuntime(t *testing.T) (runtime *cluster.Cluster, endpoint string) {
 	return runtime, endpoint
 }
 
-// The node agent on a runtime behind a socket: a pod's life, a kill of the agent,
-// and an end that leaves nothing in a runtime that goes on.
+// TestExternalRuntime runs the node agent against a CRI socket. It covers a pod's lifecycle, killing the agent, and a
+// shutdown that leaves nothing behind in the runtime, which keeps running.
 func TestExternalRuntime(t *testing.T) {
 	runtime, endpoint := startRuntime(t)
 	c, err := newCluster(t.TempDir())
@@ -83,7 +83,7 @@ func TestExternalRuntime(t *testing.T) {
 	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	c.Args = usual // the folder knows which runtime has its pods
+	c.Args = usual // the data directory records which runtime has its pods
 	up(t, c)
 	after := s.ready("web").Status.ContainerStatuses[0]
 	if was := before.Status.ContainerStatuses[0]; after.ContainerID != was.ContainerID || after.RestartCount != 0 {

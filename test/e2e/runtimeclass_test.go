@@ -16,7 +16,7 @@ metadata: {name: %[1]s}
 handler: %[1]s
 `
 
-// A RuntimeClass runs a pod with another OCI runtime, here crun. Unknown handlers are refused as with containerd.
+// A RuntimeClass runs a pod with another OCI runtime, here crun. Unknown handlers are rejected, as with containerd.
 func TestRuntimeClass(t *testing.T) {
 	c, err := newCluster(t.TempDir())
 	if err != nil {
@@ -33,7 +33,7 @@ func TestRuntimeClass(t *testing.T) {
 	s.ready("other")
 	s.contains(s.kubectl("logs", "other"), "printed")
 	s.contains(s.kubectl("exec", "other", "--", "sh", "-c", "echo inside"), "inside")
-	// The runtime's own state shows who runs it.
+	// The OCI runtime's state directory shows which runtime runs the pod.
 	if found, err := filepath.Glob(filepath.Join(c.Data, "run/keeper/bundles/state/*")); err != nil || len(found) != 1 {
 		t.Errorf("containers that crun knows: %v, %v", found, err)
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// silence is how long it may take until a node that says nothing counts as lost.
+// silence is the timeout for an unresponsive node to be considered lost.
 const silence = 90 * time.Second
 
-// onMachine returns a cluster folder on another machine. Nothing of it may be left after the test.
+// onMachine returns a cluster on a simulated host. It must leave nothing behind after the test.
 func onMachine(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	return onMachineOf(t, cluster.NewMachine)
@@ -60,8 +60,8 @@ func onMachineOf(t *testing.T, newMachine func(name string) (*cluster.Machine, e
 	return c
 }
 
-// twoNodes is a session on a cluster of its own, with a second node on a machine
-// of its own. That one can't reach the registry on loopback: it has busybox from a file.
+// twoNodes returns a session on a dedicated cluster whose second node runs on a simulated host. That node cannot reach
+// the loopback registry, so it imports busybox from an archive.
 func twoNodes(t *testing.T) (s *session, first string, second *cluster.Cluster) {
 	t.Helper()
 	s = alone(t)
@@ -73,7 +73,7 @@ func twoNodes(t *testing.T) (s *session, first string, second *cluster.Cluster) 
 	return s, first, second
 }
 
-// importBusybox into the store of a node that can't reach the registry.
+// importBusybox imports busybox on a node that cannot reach the registry.
 func importBusybox(t *testing.T, node *cluster.Cluster) {
 	t.Helper()
 	if _, err := node.Proa(t.Context(), "image", "import", busyboxArchive(t)); err != nil {
@@ -106,7 +106,7 @@ func on(node, more string) string {
 
 func TestSecondNode(t *testing.T) {
 	s, first, second := twoNodes(t)
-	t.Parallel() // only from here on: clusters that start at once might settle on the same addresses
+	t.Parallel() // not earlier: clusters that start concurrently might choose the same addresses
 	s.contains(s.kubectl("get", "nodes"), "second", first)
 	s.apply(busybox("web", "echo began; "+httpd, on("second", "")) + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1))
 	s.apply(busybox("near", shell, on(first, "")) + "---" + busybox("far", shell, on("second", "")))
@@ -115,7 +115,7 @@ func TestSecondNode(t *testing.T) {
 	s.ready("far")
 	service := s.service("web").Spec.ClusterIP
 
-	// Logs, exec, cp and port-forward go by way of the API server to the node's own.
+	// The API server proxies logs, exec, cp and port-forward to the node.
 	s.contains(s.kubectl("logs", "web"), "began")
 	s.contains(s.kubectl("exec", "web", "--", "hostname"), "web")
 	s.contains(forwarded(s, "web", 8080), "web")
@@ -123,7 +123,7 @@ func TestSecondNode(t *testing.T) {
 
 	commandsForOtherNodes(s, first, second)
 
-	// By address, by service and by name, from both nodes and from the first machine.
+	// Connect by pod IP, cluster IP and DNS name, from both nodes and from the first host.
 	for _, to := range []string{web.Status.PodIP + ":8080", service, "web", "web." + s.namespace + ".svc.cluster.local"} {
 		for _, from := range []string{"near", "far"} {
 			s.until(from+" reaches "+to, func() bool {
@@ -134,7 +134,7 @@ func TestSecondNode(t *testing.T) {
 	}
 	s.responses("http://"+web.Status.PodIP+":8080", "web")
 	s.responses("http://"+service, "web")
-	// The API, from a pod there: the service has an address of the other node behind it.
+	// Reach the API from a pod on the second node. The Service's endpoint is an address of the first node.
 	s.contains(s.kubectl("exec", "far", "--", "sh", "-c", "wget -qO- http://kubernetes.default:443 2>&1; true"), "400 Bad Request") // it wants TLS
 	s.moves("far", "near", 4<<20)
 	s.moves("near", "far", 4<<20)
@@ -145,8 +145,8 @@ func TestSecondNode(t *testing.T) {
 	t.Run("P16_PodsOfALostNode", func(t *testing.T) { nodeIsLost(s, second) })
 }
 
-// TestMachinesWithIPv6Alone has nothing but IPv6 between the machines, and pods with IPv4.
-func TestMachinesWithIPv6Alone(t *testing.T) {
+// TestIPv6OnlyHosts runs IPv4 pods on hosts that are connected only by IPv6.
+func TestIPv6OnlyHosts(t *testing.T) {
 	s := alone(t)
 	first, second, third := s.node(), onMachineOf(t, cluster.NewMachineIPv6), onMachineOf(t, cluster.NewMachineIPv6)
 	if err := second.Join(t.Context(), s.cluster, "second"); err != nil {
@@ -174,8 +174,7 @@ func TestMachinesWithIPv6Alone(t *testing.T) {
 	s.moves("web", "far", 4<<20)
 }
 
-// ownThings are what a node does by itself, with no more rights than it has: volumes
-// on its disk, ports of its own, static pods.
+// ownThings checks what a node handles locally, with only its own permissions: local volumes, ports and static pods.
 func (s *session) ownThings(second *cluster.Cluster) {
 	s.Helper()
 	s.apply(`
@@ -222,7 +221,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 	s.ready("static-second")
 }
 
-// moves so many bytes between pods: large enough for packets of full size.
+// moves transfers size bytes between pods, enough to produce full-size packets.
 func (s *session) moves(from, to string, size int) {
 	s.Helper()
 	s.kubectl("exec", from, "--", "sh", "-c", fmt.Sprintf("mkdir -p /big && head -c %d /dev/zero > /big/file && httpd -h /big -p 9000", size))
@@ -235,9 +234,9 @@ func (s *session) moves(from, to string, size int) {
 func agentIsKilled(s *session, second *cluster.Cluster) {
 	before := s.pod("web")
 	killProa(s, second)
-	s.responses("http://"+before.Status.PodIP+":8080", "web") // nobody is needed for that
+	s.responses("http://"+before.Status.PodIP+":8080", "web") // the pod serves without the agent
 	second.Args = append(second.Args, "--max-pods", "600")
-	if err := second.Up(s.Context()); err != nil { // no token, no server: all is known
+	if err := second.Up(s.Context()); err != nil { // rejoins from saved state, without a token or server address
 		s.Fatal(err)
 	}
 	s.until("the node has addresses for 600 pods", func() bool {
@@ -252,8 +251,8 @@ func agentIsKilled(s *session, second *cluster.Cluster) {
 	s.responses("http://"+s.service("web").Spec.ClusterIP, "web")
 }
 
-// A node that is lost: its pods are evicted when their tolerations run out, stay
-// Terminating until the node is back, or somebody says that it won't be.
+// nodeIsLost checks that a lost node's pods are evicted when their tolerations expire, and stay Terminating until the
+// node returns or a user declares that it will not.
 func nodeIsLost(s *session, second *cluster.Cluster) {
 	soon := "  tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 2}]\n"
 	s.apply(busybox("evicted", shell, on("second", soon)) + "---" + busybox("forced", shell+"; : forced", on("second", soon)))
@@ -268,8 +267,8 @@ func nodeIsLost(s *session, second *cluster.Cluster) {
 	if p := s.pod("web"); p.DeletionTimestamp != nil || condition(p, v1.PodReady) != v1.ConditionFalse {
 		s.Errorf("a pod that tolerates it longer: deleted %v, Ready %s", p.DeletionTimestamp, condition(p, v1.PodReady))
 	}
-	time.Sleep(3 * time.Second) // longer than their grace
-	s.pod("evicted")            // is still there
+	time.Sleep(3 * time.Second) // longer than their grace period
+	s.pod("evicted")            // must still exist
 	s.kubectl("delete", "pod", "forced", "--force", "--grace-period=0")
 	s.gone("forced")
 	if _, err := s.client.CoreV1().Pods(s.namespace).Get(s.Context(), "evicted", metav1.GetOptions{}); apierrors.IsNotFound(err) {
@@ -292,8 +291,8 @@ func within(t testing.TB, d time.Duration, what string, is func() bool) {
 	}
 }
 
-// TestRefusedJoins checks that machines with a wrong token, CA hash or node name can't join.
-func TestRefusedJoins(t *testing.T) {
+// TestInvalidJoins checks that a node with a wrong token, CA hash or node name cannot join.
+func TestInvalidJoins(t *testing.T) {
 	s := alone(t)
 	second := onMachine(t)
 	machine := second.Machine

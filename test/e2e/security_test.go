@@ -10,10 +10,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// probe is a container that looks at itself and ends.
+// probe is a container that inspects itself and exits.
 type probe struct{ name, image, script, more string }
 
-// probes is a pod of them.
+// probes returns the manifest of a pod with the given probe containers.
 func probes(name, more string, all ...probe) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "apiVersion: v1\nkind: Pod\nmetadata: {name: %s, namespace: NAMESPACE}\nspec:\n  restartPolicy: Never\n%s\n  containers:\n", name, more)
@@ -26,7 +26,7 @@ func probes(name, more string, all ...probe) string {
 	return b.String()
 }
 
-// says compares what a container printed, blanks at the ends aside.
+// says checks a container's output, ignoring leading and trailing white space.
 func (s *session) says(pod, container, want string) {
 	s.Helper()
 	if got := strings.TrimSpace(s.kubectl("logs", pod, "-c", container)); got != want {
@@ -149,7 +149,7 @@ func TestSysctlsAndAppArmor(t *testing.T) {
 	}
 	s.contains(s.kubectl("get", "pod", "unsafe"), "SysctlForbidden")
 	if _, err := os.Stat("/sys/kernel/security/apparmor"); err == nil {
-		return // the host has AppArmor: nothing to refuse
+		return // the host has AppArmor, so the pod would not be rejected
 	}
 	s.apply(probes("confined", "  securityContext: {appArmorProfile: {type: RuntimeDefault}}", probe{"c", "", "true", ""}))
 	if p := s.ended("confined"); p.Status.Reason != "AppArmor" || p.Status.Message != "Pod was rejected: Cannot enforce AppArmor: AppArmor is not enabled on the host" {

@@ -26,15 +26,15 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// fault is what happens to one of the servers for some time.
+// fault is a temporary failure of one server.
 type fault struct {
-	kind   string // "cut" off from the network, or "paused" (SIGSTOP)
-	leader bool   // whether it happens to the server that leads, or to another one
+	kind   string // "cut" (partitioned) or "paused" (SIGSTOP)
+	leader bool   // whether it affects the leader or another server
 	lasts  time.Duration
 }
 
-// faults returns the faults of a run: the leader is cut off, the leader is paused, and with
-// PROA_TORTURE more of them by chance. PROA_TORTURE_SEED repeats them.
+// faults returns the faults to inject: a partitioned leader, a paused leader and, with PROA_TORTURE, additional random
+// ones. PROA_TORTURE_SEED reproduces them.
 func faults(t *testing.T) []fault {
 	all := []fault{{"cut", true, 10 * time.Second}, {"paused", true, 6 * time.Second}}
 	if os.Getenv("PROA_TORTURE") == "" {
@@ -55,9 +55,8 @@ func faults(t *testing.T) []fault {
 	return all
 }
 
-// TestServersCutOffAndPaused cuts servers off from the network, and pauses them. The others
-// go on, controllers and scheduler run on one server at a time, and the server takes part
-// again afterwards. No acknowledged write is lost.
+// TestServersCutOffAndPaused partitions and pauses servers. The others keep serving, the controllers and scheduler run
+// on one server at a time, and the affected server rejoins afterwards. No acknowledged write is lost.
 func TestServersCutOffAndPaused(t *testing.T) {
 	f := newFaultyServers(t)
 	t.Parallel() // from here on, see TestSecondNode
@@ -80,7 +79,7 @@ func TestServersCutOffAndPaused(t *testing.T) {
 	f.checkOneLeads()
 }
 
-// faultyServers are three servers of one cluster, each on a machine of its own.
+// faultyServers is a cluster of three servers, each on a separate simulated host.
 type faultyServers struct {
 	*testing.T
 	all     []*cluster.Cluster
@@ -122,7 +121,7 @@ func (f *faultyServers) connect(server int) kubernetes.Interface {
 	return kubernetes.NewForConfigOrDie(config)
 }
 
-// suffer lets a server suffer the fault, and checks meanwhile that the others act as one cluster.
+// suffer injects the fault into a server, and checks that the others keep working as one cluster.
 func (f *faultyServers) suffer(how fault, namespace string) {
 	f.Helper()
 	victim := f.leader()
@@ -199,7 +198,7 @@ func (f *faultyServers) leader() (leads int) {
 	return leads
 }
 
-// until repeats a request, which may be on its way to a server that is gone.
+// until retries a request, because it may have been routed to an unavailable server.
 func (f *faultyServers) until(what string, request func(ctx context.Context) error) {
 	f.Helper()
 	var err error
@@ -211,7 +210,7 @@ func (f *faultyServers) until(what string, request func(ctx context.Context) err
 	})
 }
 
-// replicas creates a ReplicaSet and waits until its pods have nodes. There must be as many as it says.
+// replicas creates a ReplicaSet and waits until its pods are scheduled. Their number must match the spec.
 func (f *faultyServers) replicas(client kubernetes.Interface, namespace string) {
 	f.Helper()
 	const wanted = 5
@@ -244,7 +243,7 @@ func (f *faultyServers) replicas(client kubernetes.Interface, namespace string) 
 	})
 }
 
-// rejectsWrites checks that a user of the machine that is cut off gets an error for a write.
+// rejectsWrites checks that a write from a client on the partitioned host fails.
 func (f *faultyServers) rejectsWrites(victim int) {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), 30*time.Second)
@@ -253,7 +252,7 @@ func (f *faultyServers) rejectsWrites(victim int) {
 	name := fmt.Sprint("refused-", began.UnixNano())
 	out, err := f.all[victim].Kubectl(ctx, "create", "configmap", name)
 	if strings.Contains(out, "request timed out") {
-		// The write began before the server noticed. The others may get it yet.
+		// The write started before the server detected the partition, so it may still reach the others.
 		f.unconfirmed = append(f.unconfirmed, name)
 		out, err = f.all[victim].Kubectl(ctx, "create", "configmap", name+"-again")
 	}
@@ -293,7 +292,7 @@ func (f *faultyServers) checkRecovered(name string) {
 	}
 }
 
-// term is the time for which a server led, or was paused.
+// term is an interval during which a server was the leader, or was paused.
 type term struct {
 	server     int
 	began, end time.Time
@@ -301,8 +300,8 @@ type term struct {
 
 var leads = regexp.MustCompile(`^time=(\S+) .*msg="(?:Acquired|(Lost)) leadership" lease=(\S+)`)
 
-// checkOneLeads checks by the servers' logs that no two of them led at a time. A paused server
-// does nothing until it goes on, and ends its term then.
+// checkOneLeads checks in the servers' logs that no two leadership terms overlap. A paused server does nothing until it
+// resumes, and steps down then.
 func (f *faultyServers) checkOneLeads() {
 	f.Helper()
 	terms := map[string][]term{} // by Lease
@@ -351,7 +350,8 @@ func (f *faultyServers) terms(server int, log string) map[string][]term {
 	return all
 }
 
-// withoutPause returns when the server was paused if it ended its term at once when it went on.
+// withoutPause returns the effective end of a term: the start of a pause if the server stepped down immediately after
+// resuming, and otherwise ended.
 func (f *faultyServers) withoutPause(server int, ended time.Time) time.Time {
 	for _, p := range f.pauses {
 		if p.server == server && ended.After(p.end) && ended.Before(p.end.Add(time.Second)) {

@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// threeServers returns three servers of one cluster: one on the host and two on machines of
-// their own, with a client for each.
+// threeServers returns the three servers of a cluster, one on the host and two on simulated hosts, with a client for
+// each.
 func threeServers(t *testing.T) (all []*cluster.Cluster, clients []kubernetes.Interface) {
 	t.Helper()
 	s := alone(t)
@@ -39,8 +39,7 @@ func threeServers(t *testing.T) (all []*cluster.Cluster, clients []kubernetes.In
 	return all, clients
 }
 
-// writer creates ConfigMaps through any server that answers, and remembers those that were
-// acknowledged.
+// writer creates ConfigMaps through any server that responds, and records the acknowledged ones.
 type writer struct {
 	clients []kubernetes.Interface
 	mu      sync.Mutex
@@ -91,8 +90,8 @@ func kubernetesEndpoints(t *testing.T, client kubernetes.Interface) int {
 	return len(slice.Endpoints)
 }
 
-// kubectlByName runs kubectl with a kubeconfig for other machines, on the second one, while the first
-// server is dead. The name of the API server has the addresses of both.
+// kubectlByName runs kubectl on the second host with a kubeconfig for remote access, while the first server is down.
+// The API server's name resolves to both servers.
 func kubectlByName(t *testing.T, all []*cluster.Cluster) {
 	t.Helper()
 	config, err := all[1].Proa(t.Context(), "kubeconfig", "--server", "api.test")
@@ -156,13 +155,13 @@ func TestThreeServers(t *testing.T) {
 	t.Logf("%d writes; the longest pause was %v", len(w.written), w.longest)
 	w.check(t, clients[2], "another server")
 
-	// It comes back as if nothing had been.
+	// The first server restarts and recovers fully.
 	if err := all[0].Up(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	within(t, time.Minute, "it serves again", func() bool { return kubernetesEndpoints(t, clients[0]) == 3 })
 
-	// A dead one is taken out by the deletion of its node.
+	// Deleting a dead server's Node removes it from the cluster.
 	killProa(t, all[2])
 	within(t, time.Minute, "its node is deleted", func() bool { // a write may be on its way to the dead leader
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -174,7 +173,7 @@ func TestThreeServers(t *testing.T) {
 		status, err := all[0].Status(t.Context())
 		return err == nil && len(status.Servers) == 2
 	})
-	// A living one leaves by itself, and the first goes on alone.
+	// A running server removes itself, and the first continues alone.
 	if err := all[1].Down(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +186,7 @@ func TestThreeServers(t *testing.T) {
 	}
 }
 
-// killProa ends the proa process of a machine with SIGKILL.
+// killProa sends SIGKILL to a node's proa process.
 func killProa(t testing.TB, c *cluster.Cluster) {
 	t.Helper()
 	status, err := c.Status(t.Context())
@@ -199,8 +198,8 @@ func killProa(t testing.TB, c *cluster.Cluster) {
 	}
 }
 
-// TestToThreeServersAndBack checks that no write fails and no pod restarts while servers join and leave.
-func TestToThreeServersAndBack(t *testing.T) {
+// TestScaleServersUpAndDown checks that no write fails and no pod restarts while servers join and leave.
+func TestScaleServersUpAndDown(t *testing.T) {
 	s := alone(t)
 	s.apply(busybox("stays", shell, ""))
 	before := s.ready("stays").Status.ContainerStatuses[0]
@@ -238,8 +237,9 @@ func TestToThreeServersAndBack(t *testing.T) {
 	}
 }
 
-// TestRecoverFromTheLossOfMostServers checks what the last of three servers still does, and that it becomes a cluster of its own.
-func TestRecoverFromTheLossOfMostServers(t *testing.T) {
+// TestRecoverFromQuorumLoss checks how the last of three servers behaves without a quorum, and that it can be
+// recovered as a single-server cluster.
+func TestRecoverFromQuorumLoss(t *testing.T) {
 	s, others := alone(t), []*cluster.Cluster{onMachine(t), onMachine(t)}
 	s.apply(busybox("stays", shell, ""))
 	before := s.ready("stays").Status.ContainerStatuses[0]

@@ -22,7 +22,7 @@ func (s *session) service(name string) *v1.Service {
 	return o
 }
 
-// fetch the body of a page, from the machine itself.
+// fetch requests a URL from the host and returns the response body.
 func fetch(url string) (string, error) {
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get(url)

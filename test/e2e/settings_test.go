@@ -43,7 +43,7 @@ func TestResourceUsage(t *testing.T) {
 		out, err := s.cluster.Kubectl(t.Context(), "-n", s.namespace, "top", "pod", "busy", "--containers", "--no-headers")
 		top = out
 		fields := strings.Fields(out)
-		return err == nil && len(fields) == 4 && fields[2] != "0m" && fields[2] != "1m" && len(fields[3]) == 4 // of two figures, and Mi
+		return err == nil && len(fields) == 4 && fields[2] != "0m" && fields[2] != "1m" && len(fields[3]) == 4 // two digits plus "Mi"
 	})
 	s.contains(top, "busy")
 	summary := s.kubectl("get", "--raw", "/api/v1/nodes/"+s.node()+"/proxy/stats/summary")

@@ -110,8 +110,8 @@ func TestCgroupLimitsInContainer(t *testing.T) {
 			t.Fatalf("%s sees %q", pod, found[pod])
 		}
 	}
-	// The first is the worst to lose; without the privilege for a negative score it
-	// is as low as the node may set it.
+	// Guaranteed pods are OOM-killed last. Without the privilege to set a negative score, they get the lowest that the
+	// node can set.
 	if g := found["guaranteed"]; g[0] != "-997" && g[0] != "0" || g[1] != "67108864" || g[2] != "25000" {
 		t.Errorf("guaranteed sees %q", g)
 	}

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// staticPod is a manifest of a busybox that says something and stays.
+// staticPod returns the manifest of a busybox pod that prints words and keeps running.
 func staticPod(name, namespace, words string) string {
 	return fmt.Sprintf(`
 apiVersion: v1
@@ -27,7 +27,7 @@ spec:
 `, name, namespace, words)
 }
 
-// manifest writes a file into the folder of static pods, as editors do: whole.
+// manifest writes a file to the static pod directory atomically, as editors do.
 func (s *session) manifest(name, content string) {
 	s.Helper()
 	path := filepath.Join(s.cluster.Manifests, s.namespace+"-"+name)
@@ -66,11 +66,11 @@ func TestStaticPods(t *testing.T) {
 		t.Errorf("annotations %v", before.Annotations)
 	}
 	s.until("it prints", func() bool { return strings.Contains(s.kubectl("logs", web), "first") })
-	// What the API says of it is no news to the node.
+	// Changes to the mirror pod do not affect the static pod.
 	s.contains(s.rejected("annotate", "pod", web, "kubernetes.io/config.mirror-"), "may not remove or update mirror pod annotation")
 	s.kubectl("set", "image", "pod/"+web, "c=nginx:1.14.2")
 
-	for range 3 { // each waits until it is gone, however soon it comes back
+	for range 3 { // each delete waits for the mirror pod's removal, however quickly it is recreated
 		s.kubectl("delete", "pod", web, "--timeout=20s")
 		s.until("the mirror is back", func() bool {
 			_, err := s.client.CoreV1().Pods(s.namespace).Get(t.Context(), web, metav1.GetOptions{})
@@ -100,8 +100,8 @@ func TestStaticPods(t *testing.T) {
 	s.gone(web)
 }
 
-// A node takes its settings from kubelet.yaml, a pod from a URL; the pod lives on
-// while the URL is silent and proa is killed.
+// The node reads its settings from kubelet.yaml and a static pod from a URL. The pod keeps running while the URL is
+// unresponsive and proa is killed.
 func TestStaticPodsFromURL(t *testing.T) {
 	t.Parallel()
 	var manifest atomic.Value

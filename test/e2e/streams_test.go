@@ -19,7 +19,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// kubectl over each of the protocols that it may speak with a stream.
+// protocols holds the environment that selects each of kubectl's streaming protocols.
 var protocols = map[string][]string{
 	"WebSocket": {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS=true", "KUBECTL_PORT_FORWARD_WEBSOCKETS=true"},
 	"SPDY":      {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false", "KUBECTL_PORT_FORWARD_WEBSOCKETS=false"},
@@ -50,7 +50,7 @@ func TestExecAttachAndPortForward(t *testing.T) {
 			if out != "out\n" || !strings.HasPrefix(errs, "err\n") || code != 9 {
 				t.Errorf("exec: %q, %q, exit code %d", out, errs, code)
 			}
-			// The end of input must reach the command, and all of a large one before.
+			// The command must receive all of a large input, followed by EOF.
 			random := make([]byte, 5<<20)
 			for i := range random {
 				random[i] = byte(rand.Uint32()) //nolint:gosec // any bytes will do
@@ -69,7 +69,7 @@ func TestExecAttachAndPortForward(t *testing.T) {
 	s.contains(s.rejected("exec", "web", "-c", "other", "--", "true"), "container other is not valid for pod web")
 }
 
-// forwards has 40 clients at once, then one of a port that nobody listens on.
+// forwards tests port-forward with 40 concurrent clients, and then with a port that has no listener.
 func (s *session) forwards(env []string) {
 	s.Helper()
 	ctx, cancel := context.WithCancel(s.Context())
@@ -124,7 +124,7 @@ func TestTerminal(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	term := s.terminal(30, 100, "run", "shell", "--image=busybox:1.28", "--restart=Never", "-it", "--rm", "--", "sh")
-	term.shows("# ") // the first prompt is there, though it was printed before anybody attached
+	term.shows("# ") // the first prompt appears although it was printed before the client attached
 	term.types("stty size; echo $TERM\n")
 	term.shows("30 100")
 	term.shows("xterm")
@@ -153,7 +153,7 @@ func TestTerminal(t *testing.T) {
 	s.gone("shell")
 }
 
-// The output of a command that ends at once is not lost.
+// The output of a command that exits immediately is not lost.
 func TestRunWithShortCommand(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
@@ -221,7 +221,7 @@ spec:
 	s.contains(s.rejected("logs", "multi", "-c", "none"), "container none is not valid for pod multi")
 }
 
-// `kubectl logs -f` misses nothing of a fast writer whose log is rotated all the time.
+// `kubectl logs -f` loses no output from a fast writer whose log is rotated constantly.
 func TestFollowLogsOverRotations(t *testing.T) {
 	t.Parallel()
 	s := alone(t, `
@@ -246,7 +246,7 @@ containerLogMonitorInterval: 3s
 	}
 }
 
-func TestCopyFolder(t *testing.T) {
+func TestCopyDir(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	s.apply(busybox("c", "sleep 3600", ""))

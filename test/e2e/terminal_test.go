@@ -13,7 +13,7 @@ import (
 	"github.com/containerd/console"
 )
 
-// terminal is kubectl at a terminal, as a user sits before one.
+// terminal is an interactive kubectl process on a pseudo-terminal.
 type terminal struct {
 	*session
 	cmd  *exec.Cmd
@@ -22,10 +22,10 @@ type terminal struct {
 
 	mu   sync.Mutex
 	seen bytes.Buffer
-	read int // how much of it was waited for
+	read int // how much of the output shows has consumed
 }
 
-// terminal runs kubectl with a terminal of so many rows and columns.
+// terminal runs kubectl on a terminal of the given size.
 func (s *session) terminal(rows, columns uint16, args ...string) *terminal {
 	s.Helper()
 	pty, path, err := console.NewPty()
@@ -60,7 +60,7 @@ func (t *terminal) watch() {
 		t.seen.Write(buf[:n])
 		t.mu.Unlock()
 		if err != nil {
-			return // nobody has the terminal open any more
+			return // the other end of the terminal was closed
 		}
 	}
 }
@@ -79,7 +79,7 @@ func (t *terminal) types(text string) {
 	}
 }
 
-// shows waits for text after all that was waited for before.
+// shows waits for text to appear after the previous match.
 func (t *terminal) shows(text string) {
 	t.Helper()
 	t.until("the terminal shows "+text+":\n"+t.screen(), func() bool {
@@ -99,7 +99,7 @@ func (t *terminal) screen() string {
 	return t.seen.String()
 }
 
-// ends waits for kubectl to end, and returns its exit code.
+// ends waits for kubectl to exit and returns its exit code.
 func (t *terminal) ends() int {
 	t.Helper()
 	select {

@@ -29,7 +29,7 @@ func TestEmptyDirAndHostPath(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(host, "file"), []byte("of the host\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// A way out of the volume for whoever follows it.
+	// A symlink that escapes the volume.
 	if err := os.Symlink("/etc", filepath.Join(host, "out")); err != nil {
 		t.Fatal(err)
 	}
@@ -72,8 +72,8 @@ func TestEmptyDirAndHostPath(t *testing.T) {
 	s.contains(s.waiting("escapes", "CreateContainerConfigError"), `failed to prepare subPath for volumeMount "host" of container "c"`)
 }
 
-// What one container mounts below a shared folder reaches the others as their mountPropagation
-// says. Mounts that exist when a container starts are in all of them, so this one waits.
+// A mount that one container creates under a shared directory propagates to the others according to their
+// mountPropagation. Every container sees the mounts that exist when it starts, so the mounting container waits.
 func TestMountPropagation(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
@@ -171,7 +171,7 @@ spec:
 	changed := time.Now()
 	s.kubectl("patch", "configmap", "folder", "-p", `{"data":{"one":"new\n"}}`)
 	s.until("the file has changed", func() bool { return s.kubectl("exec", "uses", "--", "cat", "/all/one") == "new\n" })
-	if took := time.Since(changed); took > 10*time.Second { // the goal is 2 s, on a machine that has nothing else to do
+	if took := time.Since(changed); took > 10*time.Second { // the goal is 2 s on an idle host
 		t.Errorf("a change took %v to come", took)
 	}
 	if got := s.kubectl("exec", "uses", "--", "cat", "/one"); got != "1\n" {

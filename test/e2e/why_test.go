@@ -54,7 +54,7 @@ type whyCorpus struct {
 	cases  []whyCase
 }
 
-func TestWhyNamesTheCause(t *testing.T) {
+func TestWhyReportsCause(t *testing.T) {
 	w := &whyCorpus{session: alone(t)}
 	w.proa(w.cluster, "why", "No problems found in the cluster.")
 	w.load()
@@ -146,7 +146,7 @@ func (w *whyCorpus) run(commands func(whyCase) []string) {
 	}
 }
 
-// ask calls what the command calls, which spares hundreds of processes.
+// ask calls the command's implementation directly, to avoid starting hundreds of processes.
 func (w *whyCorpus) ask(namespace, args string) []explain.Finding {
 	answer, err := why.Ask(w.Context(), w.access, why.Question{Namespace: namespace, Args: strings.Fields(args)})
 	w.must(err)

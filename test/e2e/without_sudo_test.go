@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestReadingCommandsAndCompletionWorkWithoutSudo(t *testing.T) {
+func TestReadOnlyCommandsAndCompletionWithoutSudo(t *testing.T) {
 	s := begin(t)
 	s.apply(busybox("watched", shell, ""))
 	s.ready("watched")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// valid returns a history in which an object is created, patched without an answer, read, listed and deleted.
+// valid returns a history in which an object is created, patched without a response, read, listed and deleted.
 func valid() History {
 	a, b := State{"a", 2}, State{"b", 4}
 	watch := func() Watch {

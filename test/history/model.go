@@ -31,7 +31,7 @@ func step(s State, r Request) (bool, State) {
 	return r.Outcome == Done && r.Result.Value == r.Value && r.Result.Revision > s.Revision, r.Result
 }
 
-// model is that of independent objects. The input of an operation is a Request, which has its outcome too.
+// model treats objects as independent. An operation's input is a Request, which includes its outcome.
 var model = porcupine.Model{
 	Partition: func(all []porcupine.Operation) [][]porcupine.Operation {
 		byKey := map[string][]porcupine.Operation{}

@@ -32,7 +32,7 @@ func version(t *testing.T) string {
 	return strings.Fields(string(out))[2]
 }
 
-// shell runs scripts somewhere: its value returns the command for one.
+// shell returns the command that runs a script in a particular environment.
 type shell func(ctx context.Context, script string) *exec.Cmd
 
 // run returns the output of a script that must succeed.
@@ -55,7 +55,7 @@ func (s shell) expect(t *testing.T, want, script string) {
 	}
 }
 
-// site is a network namespace with a podman of its own, and the release on a web server next to it.
+// site is a network namespace with a dedicated podman, and a web server that serves the release to it.
 type site struct {
 	shell
 	machine *cluster.Machine

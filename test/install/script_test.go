@@ -147,7 +147,7 @@ func TestScriptExpandsATildeInThePrefix(t *testing.T) {
 	}
 }
 
-func TestScriptThatIsCutOffDoesNothing(t *testing.T) {
+func TestTruncatedScriptDoesNothing(t *testing.T) {
 	url, prefix := serveFiles(t, fakeRelease(t, "", "v0.1.0")), t.TempDir()
 	text := strings.TrimSpace(script(t))
 	lastLine := strings.LastIndex(text, "\n")
@@ -162,7 +162,7 @@ func TestScriptThatIsCutOffDoesNothing(t *testing.T) {
 	}
 }
 
-func TestScriptNamesWhatToUseOnOtherSystems(t *testing.T) {
+func TestScriptSuggestsAlternativesOnOtherSystems(t *testing.T) {
 	for uname, want := range map[string]string{
 		"echo Darwin": "container image",
 		`[ "$1" = -s ] && echo Linux || echo riscv64`: "no release for riscv64",

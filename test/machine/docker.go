@@ -25,7 +25,7 @@ spec:
 // dockerImage runs the commands of docs/getting-started/container.md with Docker on cgroup v2.
 func dockerImage(s *session) error {
 	if s.imageArchive == "" {
-		fmt.Println("skipped: the container image, which needs -image")
+		fmt.Println("skipped: container image checks require -image")
 		return nil
 	}
 	if err := loadImage(s); err != nil {
@@ -43,15 +43,15 @@ func dockerImage(s *session) error {
 	if !s.expect("the image starts a cluster", "(?m)^started$", run+wait) {
 		return nil
 	}
-	s.expect("its kubeconfig works outside", " Ready ", `sudo cp /proc/$(sudo docker inspect --format '{{.State.Pid}}' proa)/exe client
+	s.expect("the kubeconfig works outside the container", " Ready ", `sudo cp /proc/$(sudo docker inspect --format '{{.State.Pid}}' proa)/exe client
 		sudo docker exec proa proa kubeconfig --server 127.0.0.1:7443 >docker.kubeconfig; `+kubectl+"get nodes")
-	s.expect("a LoadBalancer on a published port", "\nfarewell\nstart\n$", "sudo docker exec -i proa proa image import - <busybox.tar; "+
+	s.expect("a LoadBalancer is reachable on a published port", "\nfarewell\nstart\n$", "sudo docker exec -i proa proa image import - <busybox.tar; "+
 		kubectl+"apply -f - <<<"+quote(farewell)+"; "+kubectl+"expose pod farewell --type LoadBalancer --port 80"+events)
-	s.expect("limits, and a service by name", "67108864\nfarewell", kubectl+"exec farewell -- sh -c 'cat /sys/fs/cgroup/memory.max; timeout 60 wget -qO- http://farewell.default'")
+	s.expect("the memory limit is set and a Service is reachable by name", "67108864\nfarewell", kubectl+"exec farewell -- sh -c 'cat /sys/fs/cgroup/memory.max; timeout 60 wget -qO- http://farewell.default'")
 	s.expect("docker stop succeeds", "\n0\n$", "sudo docker stop proa; sudo docker inspect --format '{{.State.ExitCode}}' proa")
-	s.expect("the pod had its grace period, and runs again", "\nstart stop start\n$", "sudo docker start proa"+wait+events)
-	s.expect("a new container takes over the volume", "\nstart stop start start\n$", remove+"; "+run+wait+events)
-	s.never("removal leaves nothing", "{ "+remove+" && sudo docker volume rm proa; } >/dev/null; pgrep -f '^sleep 100005'; sudo find /sys/fs/cgroup -name 'docker-*'")
+	s.expect("the pod stopped gracefully and restarts", "\nstart stop start\n$", "sudo docker start proa"+wait+events)
+	s.expect("a new container reuses the volume", "\nstart stop start start\n$", remove+"; "+run+wait+events)
+	s.never("removal leaves no pod process or cgroup behind", "{ "+remove+" && sudo docker volume rm proa; } >/dev/null; pgrep -f '^sleep 100005'; sudo find /sys/fs/cgroup -name 'docker-*'")
 	return nil
 }
 
@@ -65,6 +65,6 @@ func loadImage(s *session) error {
 	if err := s.upload(archive); err != nil {
 		return err
 	}
-	s.expect("Docker loads the image, on cgroup v2", "proa:test\n2\n", "sudo systemctl start docker; sudo docker load -qi "+filepath.Base(archive)+"; sudo docker info --format '{{.CgroupVersion}}'")
+	s.expect("Docker loads the image and uses cgroup v2", "proa:test\n2\n", "sudo systemctl start docker; sudo docker load -qi "+filepath.Base(archive)+"; sudo docker info --format '{{.CgroupVersion}}'")
 	return s.uploadBusybox()
 }

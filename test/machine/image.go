@@ -13,8 +13,7 @@ import (
 //go:embed recipes
 var recipes embed.FS
 
-// image is a directory with the files that QEMU boots from: vmlinuz, initrd, disk, and
-// the SSH key of the machine's user.
+// image is a directory with the files that QEMU boots from: vmlinuz, initrd, disk, and the VM user's SSH key.
 type image struct {
 	system system
 	dir    string
@@ -40,7 +39,7 @@ func openImage(ctx context.Context, sys system) (image, error) {
 	if _, err := os.Stat(i.file("disk")); err == nil {
 		return i, nil
 	}
-	fmt.Printf("building the VM image %s in %s (some minutes, once)\n", sys.name, i.dir)
+	fmt.Printf("building the VM image %s in %s (takes a few minutes; the result is cached)\n", sys.name, i.dir)
 	outdated, err := filepath.Glob(filepath.Join(machines, sys.name+"-*"))
 	if err != nil {
 		return image{}, err

@@ -22,13 +22,13 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.suite, "suite", "bookworm", "the system: bullseye, bookworm, trixie, arm64 or selinux")
-	flag.StringVar(&o.proa, "proa", "bin", "what to install: a package, a released file, or the folder that `make build` fills")
-	flag.StringVar(&o.part, "part", "", "only the parts whose names match this regular expression")
-	flag.StringVar(&o.image, "image", "", "the container image of a release, to run with Docker")
-	flag.IntVar(&o.size.cpus, "cpus", 2, "the number of virtual CPUs")
-	flag.IntVar(&o.size.memoryMiB, "memory", 4096, "the machine's memory in MiB")
-	flag.BoolVar(&o.keep, "keep", false, "leave the machine running after the checks, until interrupted")
+	flag.StringVar(&o.suite, "suite", "bookworm", "guest OS to test on: bullseye, bookworm, trixie, arm64 or selinux")
+	flag.StringVar(&o.proa, "proa", "bin", "path to the package, release binary or `make build` output directory to install")
+	flag.StringVar(&o.part, "part", "", "run only the parts whose names match this regular expression")
+	flag.StringVar(&o.image, "image", "", "path to a release's container image archive to test with Docker")
+	flag.IntVar(&o.size.cpus, "cpus", 2, "number of virtual CPUs")
+	flag.IntVar(&o.size.memoryMiB, "memory", 4096, "VM memory in MiB")
+	flag.BoolVar(&o.keep, "keep", false, "keep the VM running after the checks, until interrupted")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -73,7 +73,7 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	fmt.Printf("%d passed, %d failed\n", s.passed, s.failed)
 	if o.keep {
-		fmt.Printf("the machine runs until interrupted: ssh -F %s vm\n", m.file("ssh"))
+		fmt.Printf("the VM keeps running until interrupted: ssh -F %s vm\n", m.file("ssh"))
 		<-ctx.Done()
 	}
 	if s.failed > 0 {

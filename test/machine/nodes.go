@@ -26,29 +26,29 @@ func reachesWeb(cluster, pod string) string {
 // The parts "start" and "pods" must run first.
 func nodes(s *session) error {
 	const page, farSleeper = `(?m)^web$`, "pgrep -f '^sleep 100002'"
-	copied := s.expect("a copy", "is Ready", "sudo proa up --name copy --from default --kubeconfig copy.kubeconfig") &&
-		s.expect("its pod reaches a service", page, reachesWeb("copy", "client"))
-	if !s.expect("a local node", "worker-1 is Ready", "sudo proa up --nodes 2") {
-		return fmt.Errorf("no local node; the server's log:\n%s", s.run("sudo journalctl -u proa -n 40"))
+	copied := s.expect("up --from copies the cluster", "is Ready", "sudo proa up --name copy --from default --kubeconfig copy.kubeconfig") &&
+		s.expect("a pod in the copy reaches a Service", page, reachesWeb("copy", "client"))
+	if !s.expect("up --nodes adds a local node", "worker-1 is Ready", "sudo proa up --nodes 2") {
+		return fmt.Errorf("local node failed to start; server log:\n%s", s.run("sudo journalctl -u proa -n 40"))
 	}
 	if err := s.apply(farPod); err != nil {
 		return err
 	}
-	s.expect("its pod reaches a service", page, reachesWeb("default", "far"))
-	s.expect("its limit is in the cgroup", "50331648", `cat "/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/$(`+farSleeper+`)/cgroup)/memory.max"`)
-	s.expect("its pod outlives a change of settings", `(?s)Restarting.*worker-1 is Ready.*\nsame`,
+	s.expect("a pod on the local node reaches a Service", page, reachesWeb("default", "far"))
+	s.expect("the pod's memory limit is set in its cgroup", "50331648", `cat "/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/$(`+farSleeper+`)/cgroup)/memory.max"`)
+	s.expect("the pod survives a settings change", `(?s)Restarting.*worker-1 is Ready.*\nsame`,
 		`a=$(`+farSleeper+`) && sudo proa up --max-pods 77 2>&1 && [ "$a" = "$(`+farSleeper+`)" ] && echo same`)
 	if err := s.vm.reboot(s.ctx); err != nil {
 		return err
 	}
-	s.expect("the shutdown terminated its pod", "terminated", "cat /var/tmp/far/far")
-	s.expect("the local node is back after a reboot", page, reachesWeb("default", "far"))
-	s.expect("with the saved settings", "77 77", "sudo proa kubectl get nodes -o 'jsonpath={..capacity.pods}'")
+	s.expect("host shutdown terminates the pod gracefully", "terminated", "cat /var/tmp/far/far")
+	s.expect("the local node recovers after a reboot", page, reachesWeb("default", "far"))
+	s.expect("both nodes keep the saved settings", "77 77", "sudo proa kubectl get nodes -o 'jsonpath={..capacity.pods}'")
 	if copied {
-		s.expect("and so is the copy", page, reachesWeb("copy", "client"))
+		s.expect("the copy recovers after a reboot", page, reachesWeb("copy", "client"))
 	}
 	s.expect("the copy is purged", "is removed", "sudo proa down --purge --name copy")
 	s.expect("the local node is removed", "worker-1 is removed", "sudo proa node remove worker-1")
-	s.never("they leave nothing", farSleeper+"; grep enclave /proc/mounts; sudo nft list tables | grep enclave; ls -d /sys/fs/cgroup/proa-* | tail -n +2")
+	s.never("the copy and the local node leave nothing behind", farSleeper+"; grep enclave /proc/mounts; sudo nft list tables | grep enclave; ls -d /sys/fs/cgroup/proa-* | tail -n +2")
 	return nil
 }

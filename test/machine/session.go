@@ -41,8 +41,7 @@ func (s *session) run(script string) string {
 	return out
 }
 
-// expect checks that what a script prints matches a regular expression, and returns
-// whether it does.
+// expect checks that a script's output matches a regular expression, and reports whether it does.
 func (s *session) expect(name, want, script string) bool {
 	began := time.Now()
 	out := s.run(script)

@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// vm is a running machine. Its scratch directory holds its disk, the SSH settings and the
-// console's text.
+// vm is a running virtual machine. Its scratch directory holds its disk, the SSH configuration and the console log.
 type vm struct {
 	image   image
 	size    size
@@ -72,11 +71,11 @@ func (m *vm) powerOn(ctx context.Context) error {
 		if attempt == attempts || !errors.Is(err, errEndedInBoot) || !strings.Contains(m.console(), "int3: ") {
 			return err
 		}
-		fmt.Println("the kernel ran into a breakpoint of its own while booting; booting again")
+		fmt.Println("the guest kernel hit a stale breakpoint during boot; retrying")
 	}
 }
 
-var errEndedInBoot = errors.New("the machine ended while booting")
+var errEndedInBoot = errors.New("the VM exited during boot")
 
 // startQEMU starts the VM and returns once SSH responds. QEMU exits when the VM reboots or its kernel panics.
 func (m *vm) startQEMU(ctx context.Context) error {
@@ -150,7 +149,7 @@ func (m *vm) awaitSSH(ctx context.Context) error {
 		case <-m.ended:
 			return m.withConsole(errEndedInBoot)
 		case <-ctx.Done():
-			return m.withConsole(fmt.Errorf("wait for the machine to boot: %w", ctx.Err()))
+			return m.withConsole(fmt.Errorf("wait for the VM to boot: %w", ctx.Err()))
 		case <-time.After(time.Second):
 		}
 	}
@@ -164,7 +163,7 @@ func (m *vm) console() string {
 
 // withConsole adds the last lines of the console to an error.
 func (m *vm) withConsole(err error) error {
-	return fmt.Errorf("%w; its console said:\n%s", err, indent(lastLines(m.console(), 40)))
+	return fmt.Errorf("%w; console output:\n%s", err, indent(lastLines(m.console(), 40)))
 }
 
 // run runs a script as the VM's user and returns its combined output.
@@ -176,12 +175,12 @@ func (m *vm) run(ctx context.Context, script string) (string, error) {
 	return out.String(), err
 }
 
-// write puts a file into the home of the machine's user.
+// write creates a file in the VM user's home directory.
 func (m *vm) write(ctx context.Context, name string, content io.Reader) error {
 	cmd := m.ssh(ctx, "cat >"+quote(name))
 	cmd.Stdin = content
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("write %s in the machine: %w: %s", name, err, out)
+		return fmt.Errorf("write %s in the VM: %w: %s", name, err, out)
 	}
 	return nil
 }
@@ -205,11 +204,11 @@ func (m *vm) reboot(ctx context.Context) error {
 	select {
 	case <-m.ended:
 		if strings.Contains(m.console(), "Kernel panic") {
-			return m.withConsole(errors.New("the machine's kernel panicked"))
+			return m.withConsole(errors.New("the guest kernel panicked"))
 		}
 		return m.powerOn(ctx)
 	case <-shutdown.Done():
-		return m.withConsole(fmt.Errorf("wait for the machine to shut down: %w", shutdown.Err()))
+		return m.withConsole(fmt.Errorf("wait for the VM to shut down: %w", shutdown.Err()))
 	}
 }
 

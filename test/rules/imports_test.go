@@ -1,4 +1,4 @@
-// Package rules holds the tests of the source itself.
+// Package rules tests the structure of the source tree.
 package rules
 
 import (
@@ -125,12 +125,12 @@ var procedures = map[string]struct{ why, imports string }{
 	"diagnose/netcheck":   {"it attaches test pods as the runtime does", "network/packetfilter network/podnet runtime"},
 }
 
-// Components meet in the API or at a port that the consumer declares, so that
-// each can be read, tested and replaced alone.
+// Components interact through the API or through a port that the consumer declares, so that each can be read, tested
+// and replaced independently.
 func TestSiblingsDoNotImportEachOther(t *testing.T) {
 	for _, p := range list(t, "./internal/...") {
 		from := component(p.ImportPath)
-		if joins[from] != "" || strings.HasSuffix(p.ImportPath, "/apitest") { // a test's server stands on a real etcd
+		if joins[from] != "" || strings.HasSuffix(p.ImportPath, "/apitest") { // the test API server uses a real etcd
 			continue
 		}
 		allowed := strings.Fields(procedures[from].imports)
@@ -144,7 +144,7 @@ func TestSiblingsDoNotImportEachOther(t *testing.T) {
 }
 
 // Whatever another package needs from the command line belongs in config or cluster.
-func TestNothingButMainImportsTheCommandLine(t *testing.T) {
+func TestOnlyMainImportsCLI(t *testing.T) {
 	for _, p := range list(t, "./internal/...") {
 		if component(p.ImportPath) != "cli" && slices.Contains(p.Imports, module+"internal/cli") {
 			t.Errorf("%s imports internal/cli", p.ImportPath)
@@ -152,7 +152,7 @@ func TestNothingButMainImportsTheCommandLine(t *testing.T) {
 	}
 }
 
-func TestNothingButMainImportsTheCompositionRoot(t *testing.T) {
+func TestOnlyMainImportsCompositionRoot(t *testing.T) {
 	for _, p := range list(t, "./...") {
 		for _, i := range p.Imports {
 			if component(i) == "app" && p.ImportPath != module+"cmd/proa" && component(p.ImportPath) != "app" && !strings.HasPrefix(p.ImportPath, module+"pkg/") {
@@ -162,7 +162,7 @@ func TestNothingButMainImportsTheCompositionRoot(t *testing.T) {
 	}
 }
 
-// What a program must not link, and why.
+// unlinked lists the packages that each binary must not link, and why.
 var unlinked = []struct{ binary, prefix, why string }{
 	{"cmd/proa", "k8s.io/kubernetes", "proa is independent of upstream's programs"},
 	{"cmd/proa", "github.com/opencontainers/runc", "libcontainer's init must re-execute the small keeper, never proa"},
@@ -172,7 +172,7 @@ var unlinked = []struct{ binary, prefix, why string }{
 	{"cmd/proa-keeper", "github.com/containerd/containerd", "images are proa's business, so that the keeper needs no upgrades"},
 }
 
-func TestProgramsDoNotLink(t *testing.T) {
+func TestBinariesDoNotLinkForbiddenPackages(t *testing.T) {
 	for _, rule := range unlinked {
 		for _, p := range list(t, "./"+rule.binary) {
 			for _, d := range p.Deps {
@@ -184,8 +184,7 @@ func TestProgramsDoNotLink(t *testing.T) {
 	}
 }
 
-// Deciders take the time as a value and touch no client, so that every moment of
-// a pod's life can be replayed in a test.
+// Deciders take the time as an argument and use no client, so that tests can replay any point in a pod's lifecycle.
 var pure = []string{"internal/node/podlife", "internal/node/podstatus", "internal/diagnose/cause", "internal/diagnose/explain"}
 
 func TestDecidersArePure(t *testing.T) {
@@ -204,9 +203,9 @@ func TestDecidersArePure(t *testing.T) {
 	}
 }
 
-// The suite that judges proa needs upstream's source; it has a module of its own,
-// so that nothing else can come to lean on it.
-func TestUpstreamIsKnownToTheConformanceModuleAlone(t *testing.T) {
+// The conformance suite needs upstream's source. It is a separate module, so that nothing else can depend on that
+// source.
+func TestOnlyConformanceModuleDependsOnUpstream(t *testing.T) {
 	for _, p := range list(t, "-test", "./...") {
 		for _, dep := range p.Deps {
 			if strings.HasPrefix(dep, "k8s.io/kubernetes/") {

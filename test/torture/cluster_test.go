@@ -21,14 +21,14 @@ import (
 
 const (
 	image = "proa.test/busybox:1"
-	// patience bounds every wait for something that must come.
+	// patience is the timeout for every wait.
 	patience = 90 * time.Second
 )
 
-// long tells whether this is `make torture`.
+// long is true under `make torture`.
 var long = os.Getenv("PROA_TORTURE") != ""
 
-// newRandom returns the source of all choices of a test. The log tells how to repeat them.
+// newRandom returns the test's source of randomness, and logs how to reproduce the run.
 func newRandom(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := uint64(1)
@@ -52,7 +52,7 @@ type victim struct {
 	client kubernetes.Interface
 }
 
-// newCluster returns a cluster that does not run yet. Each prepare is called with its data folder.
+// newCluster returns a cluster that is not started yet. Each prepare function is called with its data directory.
 func newCluster(t *testing.T, prepare ...func(t *testing.T, dir string)) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.New(t.TempDir())
@@ -176,13 +176,13 @@ func (v *victim) count() (check func()) {
 	}
 }
 
-// exits is a pod that ends with a code and last words.
+// exits is a pod that prints a final message and exits with a given code.
 type exits struct {
 	name string
 	code int
 }
 
-// runExits starts a pod that ends within 2 seconds.
+// runExits starts a pod that exits within 2 seconds.
 func (v *victim) runExits(r *rand.Rand, name string) exits {
 	v.Helper()
 	e := exits{name, 1 + r.IntN(100)}

@@ -37,14 +37,14 @@ type connections struct {
 	ended  *sync.WaitGroup // of all goroutines that belong to connections
 }
 
-// open returns when a new connection works. The connection ends with ctx.
+// open opens a connection and returns once it works. The connection is closed when ctx is cancelled.
 type open func(ctx context.Context, c connections, pod string) error
 
-// connectionLimit is how much memory of the server a connection may take, in bytes. They take two thirds
-// of it at most; one compressor or four buffers of proxies more are too much.
+// connectionLimit is the server memory allowed per connection, in bytes. Connections use at most two thirds of it; one
+// more compressor or four more proxy buffers would exceed it.
 const connectionLimit = 150_000
 
-// waysToConnect are the ways in which clients stay connected.
+// waysToConnect lists the kinds of long-lived connections.
 var waysToConnect = []struct {
 	name string
 	open open
@@ -59,9 +59,9 @@ var waysToConnect = []struct {
 	{"watch", watchPods},
 }
 
-// TestMemoryOfConnections measures how much live memory each kind of connection takes. It counts what is
+// TestMemoryPerConnection measures how much live memory each kind of connection takes. It counts what is
 // left after garbage collections, so that speed and other processes do not matter.
-func TestMemoryOfConnections(t *testing.T) {
+func TestMemoryPerConnection(t *testing.T) {
 	many := 30
 	if long {
 		many = 100
@@ -87,7 +87,7 @@ func TestMemoryOfConnections(t *testing.T) {
 				}
 				return liveMemory(t, v.Data)
 			}
-			few := withMore(5) // which have made what all of them share
+			few := withMore(5) // the first connections allocate the shared state
 			each := (withMore(many) - few) / many
 			t.Logf("each takes %d kB", each/1000)
 			if each > connectionLimit {
@@ -97,8 +97,8 @@ func TestMemoryOfConnections(t *testing.T) {
 	}
 }
 
-// liveMemory returns the bytes of heap and stacks that a server uses after garbage collections: the least
-// of several, since it does other things too, and pools are emptied by the second one.
+// liveMemory returns the server's heap and stack bytes after garbage collection. It takes the minimum of several
+// samples, because the server has background work and pools are only emptied by the second collection.
 func liveMemory(t *testing.T, data string) int {
 	t.Helper()
 	least := 0
@@ -126,7 +126,7 @@ func liveMemory(t *testing.T, data string) int {
 	return least
 }
 
-// heapProfile has the server collect its garbage and returns its profile as text, which ends with totals.
+// heapProfile triggers a garbage collection in the server and returns its heap profile as text, which ends with totals.
 func heapProfile(ctx context.Context, data string) ([]byte, error) {
 	l, err := layout.For(data)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestDamagedFiles damages one file of the data folder after the other. The cluster starts with all
-// its objects, or the start is refused with a message that names a command.
+// TestDamagedFiles corrupts the files of the data directory one at a time. The cluster must either start with all its
+// objects, or fail with an error that suggests a command.
 func TestDamagedFiles(t *testing.T) {
 	r := newRandom(t)
 	v := start(t, newCluster(t))
@@ -91,7 +91,7 @@ func (v *victim) checkStart() {
 	}
 }
 
-// checkObjects checks that the cluster still knows what was there.
+// checkObjects checks that the cluster still has its objects.
 func (v *victim) checkObjects() {
 	v.Helper()
 	client, err := v.Client()
@@ -107,7 +107,7 @@ func (v *victim) checkObjects() {
 	}
 }
 
-// copyDir replaces the folder to by a copy.
+// copyDir replaces the directory at to with a copy of from.
 func copyDir(t *testing.T, from, to string) {
 	t.Helper()
 	if err := os.RemoveAll(to); err != nil {

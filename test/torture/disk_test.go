@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestFullDisk fills the disk of the data folder while clients write and pods run, restarts the
-// cluster there, and makes space again.
+// TestFullDisk fills the data directory's disk while clients write and pods run, restarts the cluster on the full disk,
+// and then frees space.
 func TestFullDisk(t *testing.T) {
 	c := newCluster(t, func(t *testing.T, dir string) { makeDisk(t, dir) })
 	v := start(t, c)
@@ -68,8 +68,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// makeDisk mounts a new disk of 1.5 GiB, of which little is really there, until the test ends, and returns
-// its file. The node does not evict pods from it.
+// makeDisk mounts a new sparse 1.5 GiB disk for the duration of the test, and returns its backing file. The node does
+// not evict pods when it fills up.
 func makeDisk(t *testing.T, dir string) (disk string) {
 	t.Helper()
 	disk = filepath.Join(t.TempDir(), "disk")

@@ -69,7 +69,7 @@ func TestKillsInStartsAndDeletions(t *testing.T) {
 	}
 }
 
-// killAfter calls begin, kills the server, the keeper or both at a random moment within a time, and starts them again.
+// killAfter calls begin, kills the server, the keeper or both after a random delay of up to within, and restarts them.
 func (v *victim) killAfter(r *rand.Rand, within time.Duration, begin func()) {
 	v.Helper()
 	var server, keeper int

@@ -18,9 +18,9 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// TestWatchesInLittleMemory opens watches of a server that may use 512 MiB until it refuses more. It
-// must refuse them with the reason, and not be ended by the kernel.
-func TestWatchesInLittleMemory(t *testing.T) {
+// TestWatchesWithLowMemory opens watches on a server limited to 512 MiB until it rejects one. The server must report
+// the reason and must not be OOM-killed.
+func TestWatchesWithLowMemory(t *testing.T) {
 	if !long {
 		t.Skip("it opens thousands of connections: run `make torture`")
 	}
@@ -32,7 +32,7 @@ func TestWatchesInLittleMemory(t *testing.T) {
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return impatient{next} })
 	open, err := 0, error(nil)
 	for client := kubernetes.Interface(nil); err == nil && open < 20000; open++ {
-		if open%100 == 0 { // a connection has so many watches at most
+		if open%100 == 0 { // the maximum number of watches per connection
 			client = kubernetes.NewForConfigOrDie(rest.CopyConfig(config))
 		}
 		var w watch.Interface
@@ -71,7 +71,7 @@ func startInLittleMemory(t *testing.T) (*victim, control.Status) {
 	return v, status
 }
 
-// impatient has clients return a refusal at once and not try again.
+// impatient makes clients return a rejection immediately instead of retrying.
 type impatient struct{ http.RoundTripper }
 
 func (i impatient) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -82,7 +82,7 @@ func (i impatient) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// limitedGroup makes a cgroup whose processes may use so much memory, until the test ends.
+// limitedGroup creates a cgroup with the given memory limit for the duration of the test.
 func limitedGroup(t *testing.T, bytes int) string {
 	t.Helper()
 	group, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
@@ -96,7 +96,7 @@ func limitedGroup(t *testing.T, bytes int) string {
 	t.Cleanup(func() {
 		err := os.Remove(group)
 		for deadline := time.Now().Add(10 * time.Second); err != nil && time.Now().Before(deadline); err = os.Remove(group) {
-			time.Sleep(50 * time.Millisecond) // the last process may still end
+			time.Sleep(50 * time.Millisecond) // the last process may still be exiting
 		}
 		if err != nil {
 			t.Error(err)
@@ -108,7 +108,7 @@ func limitedGroup(t *testing.T, bytes int) string {
 	return group
 }
 
-// programInGroup returns a program that runs another one in the cgroup.
+// programInGroup returns the path of a wrapper that runs binary in the cgroup.
 func programInGroup(t *testing.T, group, binary string) string {
 	t.Helper()
 	script := filepath.Join(t.TempDir(), "proa")

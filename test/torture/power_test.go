@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestPowerFailures ends the disk of the data folder, and all processes, at random moments while
-// clients write. What was not flushed to the disk is lost then, as in a power failure.
+// TestPowerFailures shuts down the data directory's file system and kills all processes at random times while clients
+// write. Unflushed data is lost, as in a power failure.
 func TestPowerFailures(t *testing.T) {
 	r := newRandom(t)
 	var disk string
@@ -32,14 +32,14 @@ func TestPowerFailures(t *testing.T) {
 	}
 }
 
-// ext4Shutdown and withoutFlush are EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH of Linux: from
-// then on the file system writes nothing, not even what it has promised to itself.
+// ext4Shutdown and withoutFlush are Linux's EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH. After that ioctl the
+// file system writes nothing, not even its journal.
 const (
 	ext4Shutdown = 0x8004587d
 	withoutFlush = 2
 )
 
-// failPower returns when the disk is mounted again.
+// failPower simulates a power failure, and returns when the disk is remounted.
 func (v *victim) failPower(disk string) {
 	v.Helper()
 	status, err := v.Status(v.Context())
@@ -50,8 +50,8 @@ func (v *victim) failPower(disk string) {
 	if err != nil {
 		v.Fatal(err)
 	}
-	// A sync that is under way may report success for what the disk never gets. Without power nobody
-	// would hear of it.
+	// An in-flight sync may report success for data that never reaches the disk. In a real power failure, no client
+	// would see that result.
 	for _, pid := range []int{status.PID, status.KeeperPID} {
 		if err := unix.Kill(pid, unix.SIGSTOP); err != nil {
 			v.Fatal(err)
@@ -67,10 +67,10 @@ func (v *victim) failPower(disk string) {
 			v.Fatal(err)
 		}
 	}
-	// The first cluster of a machine also has the disk mounted below /var.
+	// The first cluster on a host also has the disk mounted under /var.
 	v.until("the disk is unmounted", func() bool { return exec.Command("umount", "--all-targets", "--recursive", v.Data).Run() == nil })
-	// A container that any cluster on this machine is starting may still have the file system in its mount
-	// namespace. It would be mounted again as it is, shut down.
+	// A container that any cluster on this host is starting may still hold the file system in its mount namespace.
+	// Remounting would then reuse it in its shut-down state.
 	v.until("nobody uses the disk", func() bool {
 		devices, err := exec.Command("losetup", "--associated", disk).Output()
 		return err == nil && len(devices) == 0

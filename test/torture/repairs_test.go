@@ -152,7 +152,7 @@ func agentIsCopiedOffline(s *site) {
 func rolledBackServerMeetsLaggingOne(s *site) {
 	m1, m2, m3 := s.servers[0], s.servers[1], s.servers[2]
 	s.copyData(m2, "copy")
-	s.must(m2, "proa restart") // the others learn how far it is now, instead of within 10 s
+	s.must(m2, "proa restart") // the others learn its progress now instead of within 10 s
 	s.stop(m3, 0)
 	s.until("m1 accepts writes", func() error { return s.ledger.write(m1.Name) })
 	s.powerOff(m1)

@@ -11,8 +11,8 @@ import (
 
 const runbook = "../../docs/guides/runbook.md"
 
-// situations creates what the text of a section assumes, by heading. A section without an entry starts on a healthy
-// cluster.
+// situations sets up the state that each runbook section assumes, by heading. A section without an entry starts on a
+// healthy cluster.
 var situations = map[string]func(s *site){
 	"Replace a server whose host is lost": func(s *site) { s.erase(s.servers[2]) },
 	"Rejoin a server": func(s *site) {

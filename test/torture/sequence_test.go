@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestOperatorSequences does to a site what operators do, in an order that depends only on the seed, and follows the
-// advice of every error. It checks that no acknowledged write is lost unless a command said so first, that nothing
-// panics or hangs, and that the advice leads back to one healthy cluster.
+// TestOperatorSequences runs operator actions on a site, in an order determined by the seed, and follows the advice in
+// every error. It checks that no acknowledged write is lost unless a command warned about it first, that nothing panics
+// or hangs, and that the advice leads back to a single healthy cluster.
 //
 // PROA_SEQUENCE_SEEDS selects seeds, as in "7" or "1-50,99". PROA_SEQUENCE_PARALLEL is how many run at a time.
 func TestOperatorSequences(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 
 const (
 	clientsPerServer = 2
-	// requestTimeout is when a client gives a request up. Its write may still happen.
+	// requestTimeout is the client's timeout per request. A write that times out may still take effect.
 	requestTimeout = time.Second
 	// recorded is the label of the ConfigMaps whose history is checked.
 	recorded = "recorded"
@@ -66,7 +66,7 @@ func startWorkload(s *servers, r *rand.Rand) *workload {
 	return w
 }
 
-// stop ends the clients, and the watchers once they have seen everything.
+// stop stops the clients, and then the watchers once they have seen all events.
 func (w *workload) stop() {
 	w.Helper()
 	w.stopClients()
@@ -120,7 +120,7 @@ func (c *client) step(r *rand.Rand) {
 	}
 }
 
-// once returns a request for ConfigMaps that client-go does not repeat.
+// once returns a ConfigMap request that client-go does not retry.
 func (c *client) once(r *rest.Request) *rest.Request {
 	return r.Namespace("default").Resource("configmaps").MaxRetries(0)
 }
@@ -163,7 +163,7 @@ func (c *client) encode(r history.Request) *rest.Request {
 	return c.once(c.api.Get()).Name(r.Key)
 }
 
-// list reports whether the server has answered.
+// list sends a list request and reports whether the server responded.
 func (c *client) list(mayBeOld bool) bool {
 	request := c.once(c.api.Get()).Param("labelSelector", recorded)
 	if mayBeOld {
@@ -208,7 +208,7 @@ func stateOf(object *v1.ConfigMap) history.State {
 	return history.State{Value: object.Data["value"], Revision: revisionOf(object)}
 }
 
-// revisionOf returns 0, which no history has, for a resource version that is no number.
+// revisionOf parses an object's resource version. If that is not a number it returns 0, which occurs in no history.
 func revisionOf(object interface{ GetResourceVersion() string }) uint64 {
 	revision, _ := strconv.ParseUint(object.GetResourceVersion(), 10, 64)
 	return revision

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fault is something that happens to a cluster of three servers.
+// fault is a failure to inject into a three-server cluster.
 type fault struct {
 	name          string
 	losesMajority bool
-	// begin starts it at the victim. The next server is spared unless the majority is lost.
+	// begin injects the fault into the victim. The next server is unaffected unless the fault causes quorum loss.
 	begin func(s *servers, victim int) (end func())
 }
 
@@ -32,14 +32,14 @@ var (
 	}
 )
 
-// ending returns end, which is also called if the test fails before that. It runs once.
+// ending wraps end so that it runs exactly once, even if the test fails before calling it.
 func (s *servers) ending(end func()) func() {
 	end = sync.OnceFunc(end)
 	s.Cleanup(end)
 	return end
 }
 
-// cut separates a server from others. Clients still reach it.
+// cut partitions a server from others. Clients can still reach it.
 func (s *servers) cut(victim int, others ...int) (end func()) {
 	s.Helper()
 	machine := s.all[victim].Machine
@@ -78,7 +78,7 @@ func (s *servers) pause(victim int) (end func()) {
 	return s.ending(func() { s.signal(pid, unix.SIGCONT) })
 }
 
-// kill ends servers at the same moment. They are started again together, since one alone may have to wait for the others.
+// kill kills servers simultaneously. They are restarted together, because each may have to wait for the others.
 func (s *servers) kill(victims ...int) (restart func()) {
 	s.Helper()
 	var pids []int
@@ -120,7 +120,7 @@ const (
 	thawFileSystem   = 0xc0045878
 )
 
-// slowDisk stalls a server's disk again and again, for less and for more than etcd's election timeout.
+// slowDisk repeatedly stalls a server's disk, for periods both shorter and longer than etcd's election timeout.
 func (s *servers) slowDisk(victim int) (end func()) {
 	s.Helper()
 	dir, err := os.Open(s.all[victim].Data)

@@ -54,7 +54,8 @@ func TestServersAreLinearizable(t *testing.T) {
 	}
 }
 
-// TestNodeLeavesAFailingServer checks that a node's heartbeats go on when its server still accepts connections but can't serve.
+// TestNodeLeavesAFailingServer checks that a node's heartbeats continue when its server accepts connections but cannot
+// serve requests.
 func TestNodeLeavesAFailingServer(t *testing.T) {
 	faults := []fault{cutOff}
 	if long {
@@ -98,7 +99,7 @@ type plannedFault struct {
 	lasts    time.Duration
 }
 
-// servers are the three of a cluster, each with a machine and a disk of its own.
+// servers is a cluster of three servers, each with a dedicated network namespace and disk.
 type servers struct {
 	*testing.T
 	all []*victim
@@ -126,7 +127,7 @@ func startServers(t *testing.T) *servers {
 	return s
 }
 
-// onMachine is newCluster in a network namespace of its own.
+// onMachine is like newCluster, but uses a dedicated network namespace.
 func onMachine(t *testing.T, name string, prepare ...func(t *testing.T, dir string)) *cluster.Cluster {
 	t.Helper()
 	machine, err := cluster.NewMachine(fmt.Sprintf("proa-torture-%d-%s", os.Getpid(), name))
@@ -164,8 +165,9 @@ func (s *servers) write(server int) {
 	})
 }
 
-// checkAvailable checks that a server with the majority takes a write that begins with a fault, from a client that waits and tries
-// again only when it is told to, as kubectl does. It also logs when the first of the writes that begin every 50 ms is done.
+// checkAvailable checks that a server in the quorum accepts a write that is sent as a fault begins. Like kubectl, the
+// client waits, and retries only if the server asks it to. checkAvailable also starts a write every 50 ms and logs when
+// the first one succeeds.
 func (s *servers) checkAvailable(server int) {
 	s.Helper()
 	began := time.Now()

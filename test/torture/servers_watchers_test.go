@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/test/history"
 )
 
-// watch records events until ctx ends. It goes from server to server, each watcher at its own pace, and resumes from the last
-// revision that it got, by an event or a bookmark. It never lists, so that it can't get over a gap.
+// watch records events until ctx is cancelled. Each watcher rotates through the servers at its own pace, and resumes
+// from the revision of its last event or bookmark. It never relists, so that it cannot mask a gap.
 func (w *workload) watch(ctx context.Context, id int, from uint64) {
 	seconds := int64(1 + 2*id)
 	for server := id; ctx.Err() == nil; server = (server + 1) % len(w.all) {

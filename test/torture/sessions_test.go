@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestSessionsInLittleMemory runs 100 pods with a server that may use 512 MiB, and opens 500 exec
+// TestSessionsWithLowMemory runs 100 pods with a server that may use 512 MiB, and opens 500 exec
 // sessions.
-func TestSessionsInLittleMemory(t *testing.T) {
+func TestSessionsWithLowMemory(t *testing.T) {
 	if !long {
 		t.Skip("it starts a hundred pods: run `make torture`")
 	}
@@ -55,8 +55,8 @@ func TestSessionsInLittleMemory(t *testing.T) {
 	}
 }
 
-// openSessions opens exec sessions, spread over the pods and in turns over WebSocket and SPDY, until there
-// are as many as wanted or one fails. It returns how many are open, and a function that ends them.
+// openSessions opens exec sessions across the pods, alternating between WebSocket and SPDY, until wanted are open or
+// one fails. It returns the number of open sessions and a function that closes them.
 func (v *victim) openSessions(wanted, pods int) (open int, end func(), rejected error) {
 	v.Helper()
 	config, err := v.Config()
@@ -87,7 +87,7 @@ func (v *victim) openSessions(wanted, pods int) (open int, end func(), rejected 
 	return int(opened.Load()), func() { cancel(); c.ended.Wait() }, rejected
 }
 
-// responded is a writer that receives when something was written.
+// responded is a writer that signals its channel on each write, without blocking.
 type responded chan struct{}
 
 func (a responded) Write(p []byte) (int, error) {
@@ -98,7 +98,7 @@ func (a responded) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// residentMemory returns the memory of a process that the kernel can't take back, in bytes.
+// residentMemory returns a process's anonymous resident memory, which the kernel cannot reclaim, in bytes.
 func residentMemory(t *testing.T, pid int) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

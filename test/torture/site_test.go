@@ -39,7 +39,7 @@ type host struct {
 	running bool
 	// superseded is true if another server was restored or recovered, and this one has not rejoined it.
 	superseded bool
-	logs       []*os.File // all that it has had; commands delete them
+	logs       []*os.File // every log file so far, kept open because commands delete them
 }
 
 // state is what the operator knows about a host's data directory.

@@ -15,7 +15,7 @@ const previousRelease = "63b45cc"
 // write of a client that tries each server once succeeds.
 func TestUpgradeOfThreeServers(t *testing.T) {
 	if !long {
-		t.Skip("it takes a build of the old release: run `make torture`")
+		t.Skip("requires a build of the old release: run `make torture`")
 	}
 	s := newSite(t, oldRelease(t, previousRelease))
 	s.create()

@@ -13,14 +13,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
-// firstRelease is the commit that wrote the first format of the data folder.
+// firstRelease is the commit that wrote the first data directory format.
 const firstRelease = "3deaca6"
 
-// TestUpgrade replaces the first release by this one while pods run and clients write, goes back,
-// and upgrades again.
+// TestUpgrade upgrades from the first release to this one while pods run and clients write, downgrades, and upgrades
+// again.
 func TestUpgrade(t *testing.T) {
 	if !long {
-		t.Skip("it takes a build of the old release: run `make torture`")
+		t.Skip("requires a build of the old release: run `make torture`")
 	}
 	r := newRandom(t)
 	old := oldRelease(t, firstRelease)

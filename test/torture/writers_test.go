@@ -19,13 +19,12 @@ const objects = 10
 // writer writes increasing numbers to its ConfigMaps.
 type writer struct {
 	name string
-	// acknowledged and tried have the last numbers of each object that the server confirmed, and
-	// that were sent. A write without an answer may have happened or not.
+	// acknowledged and tried hold, per object, the last number that the server acknowledged and the last one sent. A
+	// write without a response may or may not have taken effect.
 	acknowledged, tried [objects]int
 }
 
-// write starts writers. The function that it returns ends them and checks that what the server
-// has confirmed is there.
+// write starts writers. The returned function stops them and checks that no acknowledged write was lost.
 func (v *victim) write(writers int) (check func()) {
 	v.Helper()
 	ctx, stop := context.WithCancel(v.Context())
@@ -70,7 +69,7 @@ func (w *writer) run(ctx context.Context, client kubernetes.Interface) {
 
 func (w *writer) object(i int) string { return fmt.Sprintf("%s-%d", w.name, i) }
 
-// check returns the number of writes that were confirmed, at most.
+// check verifies the writer's objects, and returns an upper bound on the number of acknowledged writes.
 func (w *writer) check(v *victim) int {
 	v.Helper()
 	last := 0

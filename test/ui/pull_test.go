@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/pkg/proatest"
 )
 
-// checkPullProgress checks that the page and the commands show how far a slow pull is.
+// checkPullProgress checks that the page and the commands show the progress of a slow pull.
 func checkPullProgress(p page, cluster *proatest.Cluster, binary string) {
 	manifest := "apiVersion: v1\nkind: Pod\nmetadata: {name: slow}\nspec: {containers: [{name: app, image: '" + slowImage(p) + "'}]}"
 	cluster.Apply(fstest.MapFS{"slow.yaml": {Data: []byte(manifest)}})

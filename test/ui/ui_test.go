@@ -1,4 +1,4 @@
-// Package ui tries the page of `proa ui` in Chromium, against a cluster with real pods.
+// Package ui tests the `proa ui` page in Chromium, against a cluster with real pods.
 package ui
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/proa-project/proa/pkg/proatest"
 )
 
-// patience bounds every wait for something that must come.
+// patience is the timeout for every wait.
 const patience = 60 * time.Second
 
 const pods = `
@@ -74,7 +74,7 @@ metadata: {name: shop}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 `
 
-// page is the open page. Its methods fail the test when they can't do their work.
+// page is the open page. Its methods fail the test on error.
 type page struct {
 	*testing.T
 	ctx context.Context
@@ -146,14 +146,14 @@ func (p page) open(hash string) {
 	evaluate[string](p, fmt.Sprintf("location.hash = %q", hash))
 }
 
-// click waits for an element and clicks it. It does without the mouse, under which the
-// elements move when something appears above them.
+// click waits for an element and clicks it. It does not use the mouse, because elements shift when content appears
+// above them.
 func (p page) click(selector string) {
 	p.Helper()
 	p.see(fmt.Sprintf("(e => e?.checkVisibility() && !e.disabled && (e.click(), true))(document.querySelector(%q))", selector))
 }
 
-// filter sets the text of the filter, which makes the overview draw itself.
+// filter sets the filter text, which re-renders the overview.
 func (p page) filter(text string) {
 	p.Helper()
 	evaluate[bool](p, fmt.Sprintf("(f => (f.value = %q, f.dispatchEvent(new Event('input'))))(document.querySelector('#filter'))", text))
@@ -184,7 +184,7 @@ func TestPage(t *testing.T) {
 
 	cluster.Apply(fstest.MapFS{"pods.yaml": {Data: []byte(pods)}})
 	p.read("2 problems need attention")
-	p.read("Insufficient cpu") // the reason is there before anybody asks
+	p.read("Insufficient cpu") // the reason is shown without user interaction
 
 	t.Run("a click outlasts a redraw", func(t *testing.T) {
 		p := page{t, ctx}
@@ -243,13 +243,13 @@ func TestPage(t *testing.T) {
 		p.filter("")
 		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5005'")
 		p.see("document.querySelectorAll('[aria-label=Pods] .rows .row').length < 100")
-		p.see(`/^\d problems/.test(document.querySelector("h1").textContent)`) // the pods at the gate are meant to wait
+		p.see(`/^\d problems/.test(document.querySelector("h1").textContent)`) // gated pods do not count as problems
 		p.do(chromedp.SendKeys(chromedp.CSS("#filter"), "many-4999"))
 		p.see("document.querySelector('[aria-label=Pods]').getAttribute('aria-rowcount') === '2'")
 	})
 }
 
-// busybox returns the program that hack/setup.sh installs.
+// busybox returns the binary that hack/setup.sh installs.
 func busybox(t *testing.T) []byte {
 	t.Helper()
 	path, err := exec.LookPath("busybox")
@@ -287,7 +287,7 @@ func serve(t *testing.T, binary, kubeconfig string) string {
 	return lines.Text()
 }
 
-// createPods creates pods that wait at a gate, which costs no more than the objects.
+// createPods creates gated pods, which cost nothing beyond their API objects.
 func createPods(t *testing.T, cluster *proatest.Cluster, n int) {
 	t.Helper()
 	config := cluster.Config()

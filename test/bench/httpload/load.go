@@ -32,7 +32,7 @@ type Result struct {
 
 func (l load) run(ctx context.Context) (Result, error) {
 	if l.clients < 1 || l.rate < 0 || l.duration <= 0 {
-		return Result{}, errors.New("load: want at least one client, no negative rate, and a duration")
+		return Result{}, errors.New("load: want at least one client, a non-negative rate, and a duration")
 	}
 	ctx, stop := context.WithTimeout(ctx, l.duration)
 	defer stop()
@@ -57,7 +57,7 @@ func (l load) run(ctx context.Context) (Result, error) {
 	wg.Wait()
 	all := slices.Concat(took...)
 	if len(all) == 0 {
-		return Result{}, fmt.Errorf("load: no answer from %s: %v", l.address, lastFailure.Load())
+		return Result{}, fmt.Errorf("load: no response from %s: %v", l.address, lastFailure.Load())
 	}
 	slices.Sort(all)
 	quantile := func(q float64) float64 { return all[int(q*float64(len(all)))].Seconds() * 1000 }

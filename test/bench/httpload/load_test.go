@@ -25,14 +25,14 @@ func listen(t *testing.T) (address, port string) {
 	return l.Addr().String(), port
 }
 
-func TestAServerAnswersWithItsPort(t *testing.T) {
+func TestServerRespondsWithItsPort(t *testing.T) {
 	address, port := listen(t)
 	if got, err := request(address); err != nil || got != port {
 		t.Errorf("answered %q, %v; want %s", got, err, port)
 	}
 }
 
-func TestLoadKeepsToItsRate(t *testing.T) {
+func TestLoadRespectsRateLimit(t *testing.T) {
 	address, _ := listen(t)
 	got, err := load{address: address, clients: 4, rate: 50, duration: 400 * time.Millisecond}.run(context.Background())
 	if err != nil || got.Failed != 0 || got.Rate <= 0 || got.Rate > 51 || got.P50 <= 0 || got.P99 < got.P50 {

@@ -64,5 +64,5 @@ func await(address, port string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: port %s has not answered in %s", address, port, patience)
+	return fmt.Errorf("%s: port %s did not respond within %s", address, port, patience)
 }

@@ -25,7 +25,7 @@ func (c change) String() string {
 	return c.What + " " + c.Path.String()
 }
 
-// path leads to a field. Names are strings, indexes of lists are ints.
+// path identifies a field. Field names are strings and list indexes are ints.
 type path []any
 
 func (p path) String() string {
@@ -138,10 +138,10 @@ func editValue(value any, p path, set func(any) (any, bool)) any {
 	return fields
 }
 
-// schemas are those of a group's OpenAPI document, by name.
+// schemas holds the schemas of a group's OpenAPI document, by name.
 type schemas map[string]map[string]any
 
-// resolve follows references. name is that of the last one.
+// resolve follows references, and returns the final schema and its name.
 func (s schemas) resolve(schema map[string]any) (_ map[string]any, name string) {
 	for {
 		if ref, ok := schema["$ref"].(string); ok {

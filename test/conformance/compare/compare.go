@@ -45,7 +45,7 @@ func compare(ctx context.Context, servers pair, selected *regexp.Regexp, r *repo
 		if err := r.finish(kind); err != nil {
 			return err
 		}
-		fmt.Printf("%s: %d of %d answers differ\n", kind, r.different-different, r.requests-requests)
+		fmt.Printf("%s: %d of %d responses differ\n", kind, r.different-different, r.requests-requests)
 	}
 }
 
@@ -67,7 +67,7 @@ func compareKind(ctx context.Context, servers pair, object map[string]any, r *re
 	path := k.path + "/" + metadata["name"].(string)
 	for _, s := range []*server{servers.official, servers.own} {
 		if a, err := s.send(ctx, http.MethodPost, k.path, object); err != nil || a.Code != http.StatusCreated {
-			return fmt.Errorf("create it at %s: %d, %v, %w", s.url, a.Code, message(a), err)
+			return fmt.Errorf("create the object at %s: %d, %v, %w", s.url, a.Code, message(a), err)
 		}
 		defer s.send(ctx, http.MethodDelete, path+"?gracePeriodSeconds=0&propagationPolicy=Background", nil) //nolint:errcheck // the servers end anyway
 	}
@@ -132,7 +132,7 @@ func find(ctx context.Context, s *server, groupVersion, kind string) (served, er
 		}
 	}
 	if k.path == "" || k.schema == "" {
-		return k, fmt.Errorf("the official server has no %s of %s", kind, groupVersion)
+		return k, fmt.Errorf("kube-apiserver does not serve %s in %s", kind, groupVersion)
 	}
 	return k, nil
 }

@@ -42,9 +42,9 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	f := flag.NewFlagSet("compare", flag.ContinueOnError)
-	root := f.String("root", filepath.Join("..", ".."), "folder of proa's source, with bin/proa in it")
-	kinds := f.String("kinds", "", "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$; identities selects the comparison of access")
-	out := f.String("out", filepath.Join(".cache", "compare.txt"), "file for the differences, in the source")
+	root := f.String("root", filepath.Join("..", ".."), "proa source directory, containing bin/proa")
+	kinds := f.String("kinds", "", "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$; identities selects the access control comparison")
+	out := f.String("out", filepath.Join(".cache", "compare.txt"), "output file for the differences, relative to -root")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func run(ctx context.Context, args []string) error {
 	if err := errors.Join(compare(ctx, servers, selected, report), report.close()); err != nil {
 		return err
 	}
-	fmt.Printf("%d of %d answers differ; %s shows where\n", report.different, report.requests, path)
+	fmt.Printf("%d of %d responses differ; see %s\n", report.different, report.requests, path)
 	if selected.MatchString("identities") {
 		return compareAccess(ctx, servers, os.Stdout)
 	}

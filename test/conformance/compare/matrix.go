@@ -21,7 +21,7 @@ type question struct {
 	spec authorizationv1.SubjectAccessReviewSpec
 }
 
-// compareReviews describes each access that only proa's authorizer allows, and returns how many it asked for.
+// compareReviews describes each access that only proa's authorizer allows, and returns the number of reviews sent.
 func compareReviews(ctx context.Context, servers pair, identities map[string]identity) (lenient []string, reviews int, _ error) {
 	questions, err := allQuestions(ctx, servers.own)
 	if err != nil {
@@ -76,7 +76,7 @@ var nonResourcePaths = []string{
 	"/", "/api", "/apis/apps", "/openapi/v3", "/version", "/healthz", "/readyz/etcd", "/metrics", "/flagz", "/statusz", "/logs", "/debug/pprof", "/openid/v1/jwks",
 }
 
-// allQuestions asks forevery verb of every resource that the server has, and for paths that are not resources.
+// allQuestions returns access reviews for every verb on every resource that the server has, and for non-resource paths.
 func allQuestions(ctx context.Context, s *server) (questions []question, _ error) {
 	var groups metav1.APIGroupList
 	if err := s.get(ctx, "/apis", &groups); err != nil {
@@ -108,7 +108,8 @@ func allQuestions(ctx context.Context, s *server) (questions []question, _ error
 	return questions, nil
 }
 
-// resourceQuestions asks for each verb on the objects of access.yaml, in their namespace and outside it.
+// resourceQuestions returns access reviews for each verb on the objects of access.yaml, inside and outside their
+// namespace.
 func resourceQuestions(version schema.GroupVersion, r metav1.APIResource) (questions []question) {
 	resource, subresource, _ := strings.Cut(r.Name, "/")
 	for _, verb := range r.Verbs {

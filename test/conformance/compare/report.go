@@ -21,7 +21,7 @@ type report struct {
 	groups map[string]*group
 }
 
-// group has differences that look the same but for names and values.
+// group holds differences that are identical except for names and values.
 type group struct {
 	count   int
 	example string

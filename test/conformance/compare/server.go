@@ -38,7 +38,7 @@ type server struct {
 // pair has both servers.
 type pair struct{ official, own *server }
 
-// start starts both servers. stop kills them; nothing of them is needed afterwards.
+// start starts both servers. stop kills them, because their state is not needed afterwards.
 func start(ctx context.Context, programs assets.APIServer, proa string) (_ pair, stop func(), err error) {
 	dir, err := os.MkdirTemp("", "compare")
 	if err != nil {
@@ -132,7 +132,7 @@ func freePorts(n int) (ports []int, err error) {
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // after the last one, so that all differ
+		defer l.Close() // deferred, so that all ports are distinct
 		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
 	return ports, nil

@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// comparison judges recordings that both sides have made.
+// comparison compares the recordings of both sides.
 type comparison struct {
 	upstream  job
 	proaDir   string
@@ -89,7 +89,7 @@ func (c comparison) report() (*report, error) {
 	return r, nil
 }
 
-// references returns upstream's usable recordings of a scenario, and what is wrong with the last other one.
+// references returns upstream's usable recordings of a scenario, and the problem with the last unusable one.
 func (c comparison) references(s scenario) (usable []recording, problem string, err error) {
 	for _, path := range recordingsOf(c.upstream.Output, s) {
 		var r recording

@@ -82,7 +82,7 @@ func runJob(ctx context.Context, dir string) error {
 		return err
 	}
 	if warm, err := c.record(ctx, warmUp(j.Scenarios)); err != nil || warm.TimedOut {
-		return fmt.Errorf("the first pod does not start: %v %v", err, warm.Facts)
+		return fmt.Errorf("the warm-up pod failed to start: %v %v", err, warm.Facts)
 	}
 	fmt.Printf("%s: running %d pods\n", j.side(), len(j.Scenarios))
 	group, ctx := errgroup.WithContext(ctx)

@@ -41,7 +41,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	f := flag.NewFlagSet("kubectl", flag.ContinueOnError)
-	root := f.String("root", filepath.Join("..", ".."), "folder of proa's source, with bin/proa in it")
+	root := f.String("root", filepath.Join("..", ".."), "proa source directory, containing bin/proa")
 	groups := f.String("groups", "", "groups of tests to run, separated by spaces, like \"pod kubectl_apply\" (default: all)")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -87,9 +87,9 @@ func run(ctx context.Context, args []string) error {
 	}
 	ran, failed := count(io.TeeReader(output, log))
 	if err := cmd.Wait(); err != nil && len(failed) == 0 {
-		return fmt.Errorf("%w; %s shows why", err, log.Name())
+		return fmt.Errorf("%w; see %s", err, log.Name())
 	}
-	fmt.Printf("%d of %d groups pass; %s has the output\n", ran-len(failed), ran, log.Name())
+	fmt.Printf("%d of %d groups passed; output is in %s\n", ran-len(failed), ran, log.Name())
 	if len(failed) > 0 {
 		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
 	}

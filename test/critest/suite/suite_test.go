@@ -1,6 +1,5 @@
-// Package suite is critest, the official test program of container runtimes,
-// with a digest of our own: the image that one test pulls by digest can't be had
-// offline, so that test gets the digest of one that was built here.
+// Package suite is critest, the official test suite for container runtimes, with one digest overridden: the image that
+// one test pulls by digest is unavailable offline, so that test uses the digest of a locally built image.
 package suite
 
 import (

@@ -22,14 +22,14 @@ func (b *builder) flags() []string {
 
 func (b *builder) makeSuite(ctx context.Context, out, pkg string) error {
 	args := append([]string{"test", "-c", "-vet=off"}, b.flags()...)
-	return b.run(ctx, "the suite's test program (some minutes, once)", "go", append(args, "-o", out, pkg)...)
+	return b.run(ctx, "the suite's test binary (takes a few minutes; the result is cached)", "go", append(args, "-o", out, pkg)...)
 }
 
 // makeBinaries builds what go.mod names as tools: kubectl and the binaries in the images; and pause, which is written
 // in C.
 func (b *builder) makeBinaries(ctx context.Context, pause string) error {
 	args := append([]string{"build"}, b.flags()...)
-	if err := b.run(ctx, "kubectl and the images' programs", "go", append(args, "-o", b.programs()+"/", "tool")...); err != nil {
+	if err := b.run(ctx, "kubectl and the images' binaries", "go", append(args, "-o", b.programs()+"/", "tool")...); err != nil {
 		return err
 	}
 	// A main package is named after its directory, and etcd's is called server.
@@ -42,7 +42,7 @@ func (b *builder) makeBinaries(ctx context.Context, pause string) error {
 
 // makeProxy builds the stand-in for csi-driver-host-path.
 func (b *builder) makeProxy(ctx context.Context, out string) error {
-	return b.run(ctx, "the proxy for drivers", "go", append(append([]string{"build"}, b.flags()...), "-o", out, "./hostpathplugin")...)
+	return b.run(ctx, "the driver proxy", "go", append(append([]string{"build"}, b.flags()...), "-o", out, "./hostpathplugin")...)
 }
 
 // makeBusybox builds Debian's busybox source without Debian's patches and with the default configuration, like the
@@ -104,6 +104,6 @@ func MakeKubectl(ctx context.Context, c Config) (Kubectl, error) {
 // build builds a package's binary at path, unless it exists.
 func (b *builder) build(ctx context.Context, path, pkg string) error {
 	return once(ctx, path, func(ctx context.Context, out string) error {
-		return b.run(ctx, filepath.Base(path)+" (some minutes, once)", "go", append(append([]string{"build"}, b.flags()...), "-o", out, pkg)...)
+		return b.run(ctx, filepath.Base(path)+" (takes a few minutes; the result is cached)", "go", append(append([]string{"build"}, b.flags()...), "-o", out, pkg)...)
 	})
 }

@@ -51,7 +51,7 @@ func (c Cluster) Hold(alone bool) (release func(), err error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("another run uses the cluster in %s", c.Data)
+		return nil, fmt.Errorf("another run is using the cluster in %s", c.Data)
 	}
 	return func() { f.Close() }, nil
 }
@@ -74,7 +74,7 @@ func (c Cluster) Up(ctx context.Context, keep bool) error {
 		}
 		found = false
 	case found && c.outdated():
-		fmt.Fprintln(c.Log, "bin/proa is newer than the cluster: starting it again …")
+		fmt.Fprintln(c.Log, "bin/proa is newer than the cluster: restarting the cluster …")
 		if err := c.second().down(ctx); err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func (c Cluster) second() second {
 	s.host = netip.AddrFrom4(net)
 	net[3]++
 	s.own = netip.AddrFrom4(net)
-	v6 := [16]byte{0: 0xfd, 15: 1} // fd00::/8 is for anyone's own networks (RFC 4193)
+	v6 := [16]byte{0: 0xfd, 15: 1} // fd00::/8 is for unique local addresses (RFC 4193)
 	copy(v6[1:6], sum[10:])
 	s.hostV6 = netip.AddrFrom16(v6)
 	return s
@@ -66,7 +66,7 @@ func (s second) up(ctx context.Context) error {
 	}
 	_, command, ok := strings.Cut(printed, "proa join ")
 	if !ok {
-		return fmt.Errorf("proa token create printed no command: %s", printed)
+		return fmt.Errorf("proa token create printed no join command: %s", printed)
 	}
 	return s.proa(ctx, append([]string{"join", "--node-name", "second", "--config", s.settings()}, strings.Fields(command)...)...)
 }
@@ -94,7 +94,7 @@ func (s second) server(ctx context.Context) (string, error) {
 	return fmt.Sprintf("https://%s:%s", s.host, u.Port()), nil
 }
 
-// connect makes the network namespace and its link, unless they are there.
+// connect creates the network namespace and its link, unless they exist.
 func (s second) connect(ctx context.Context) error {
 	if _, err := os.Stat(filepath.Join("/run/netns", s.space)); err == nil {
 		return nil

@@ -61,7 +61,7 @@ func (r *Run) exclusive() (err error) {
 	}
 	if err := syscall.Flock(int(r.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		r.lock.Close()
-		return fmt.Errorf("another run is at work in %s", r.dir)
+		return fmt.Errorf("another run is in progress in %s", r.dir)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (r *Run) Has(test string) bool {
 	return ok
 }
 
-// Took is how long a test ran the last time, zero when it never did.
+// Took returns the duration of a test's last run, or zero if it has never run.
 func (r *Run) Took(test string) time.Duration { return r.took[test] }
 
 // Add records a result. It is written to the file when Add returns.

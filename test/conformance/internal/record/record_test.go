@@ -24,13 +24,13 @@ func add(t *testing.T, r *Run, name string, state suite.State) {
 	}
 }
 
-func TestGoesOnWhereItWasEnded(t *testing.T) {
+func TestResumesInterruptedRun(t *testing.T) {
 	dir := t.TempDir()
 	r := open(t, dir, nil)
 	add(t, r, "a", suite.Passed)
 	add(t, r, "b", suite.Failed)
 	r.Close()
-	// Killed while it wrote a line.
+	// Simulate a run that was killed while writing a line.
 	f, err := os.OpenFile(filepath.Join(dir, resultsFile), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestGoesOnWhereItWasEnded(t *testing.T) {
 	}
 }
 
-func TestBeginsAnewAfterTheEnd(t *testing.T) {
+func TestStartsOverAfterCompletedRun(t *testing.T) {
 	dir := t.TempDir()
 	r := open(t, dir, nil)
 	add(t, r, "a", suite.Passed)
@@ -63,7 +63,7 @@ func TestBeginsAnewAfterTheEnd(t *testing.T) {
 	r.Close()
 }
 
-func TestRunsAgainWhatFailed(t *testing.T) {
+func TestRerunsFailedTests(t *testing.T) {
 	dir := t.TempDir()
 	r := open(t, dir, nil)
 	add(t, r, "a", suite.Passed)
@@ -80,7 +80,7 @@ func TestRunsAgainWhatFailed(t *testing.T) {
 	}
 	add(t, r, "b", suite.Passed)
 	r.Close()
-	r = open(t, dir, nil) // ended before its end was marked
+	r = open(t, dir, nil) // the run was interrupted before it was marked complete
 	defer r.Close()
 	if len(r.Results()) != 2 {
 		t.Errorf("results: %v", r.Results())

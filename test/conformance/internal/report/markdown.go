@@ -22,7 +22,7 @@ func (r Report) Insert(path string) error {
 	before, rest, ok := strings.Cut(string(old), beginMark)
 	_, after, ok2 := strings.Cut(rest, endMark)
 	if !ok || !ok2 {
-		return fmt.Errorf("%s: no place for the summary: want a line %q and a line %q", path, beginMark, endMark)
+		return fmt.Errorf("%s: summary markers not found: want a line %q and a line %q", path, beginMark, endMark)
 	}
 	var out strings.Builder
 	out.WriteString(before + beginMark + "\n\n")

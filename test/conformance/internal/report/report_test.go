@@ -60,7 +60,7 @@ func TestForms(t *testing.T) {
 	golden(t, "summary.md", markdown.String())
 }
 
-func TestInsertLeavesTheRestAlone(t *testing.T) {
+func TestInsertPreservesSurroundingText(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "doc.md")
 	if err := os.WriteFile(path, []byte("# Title\n"+beginMark+"\nold\n"+endMark+"\nremarks\n"), 0o644); err != nil {
 		t.Fatal(err)

@@ -97,7 +97,7 @@ func (r Runner) Run(ctx context.Context, batch []Spec) ([]Result, error) {
 			result.Took = runTime(own)
 		}
 		if reportErr != nil {
-			result.State, result.Reason = Lost, fmt.Sprintf("the test program ended without a report: %v", runErr)
+			result.State, result.Reason = Lost, fmt.Sprintf("the test binary exited without a report: %v", runErr)
 		}
 		results = append(results, result)
 	}
@@ -118,7 +118,7 @@ func (r Runner) args(batch []Spec, report string) []string {
 	return append(args, r.Args...)
 }
 
-// about returns the reports without the other specs.
+// about returns the reports filtered to the given spec.
 func about(spec Spec, reports []types.Report) []types.Report {
 	out := slices.Clone(reports)
 	for i := range out {
