@@ -109,8 +109,8 @@ type AttachSession interface {
 	// Stdin returns a writer for the container's stdin, or nil if the session has no stdin. Closing the writer closes
 	// the container's stdin only if StdinOnce is set.
 	Stdin() io.WriteCloser
-	// Stdout and Stderr reach EOF when the container exits. A slow reader loses output rather than block the container.
-	// The log is unaffected.
+	// Stdout and Stderr reach EOF when the container exits. A slow reader slows the container's output down, and a
+	// stalled one gets EOF after a timeout. The log stays complete.
 	Stdout() io.Reader
 	Stderr() io.Reader // nil with TTY, where all output is on Stdout
 	Resize(size WindowSize) error

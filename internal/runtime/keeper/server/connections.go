@@ -39,15 +39,15 @@ type connections struct {
 	s *Server
 
 	mu         sync.Mutex
-	all        map[*connection]struct{}
-	suspending map[string]bool // kinds whose goroutines return after the current frame
-	running    map[string]int  // goroutines by kind
-	changed    chan struct{}   // notified when running changes; capacity 1
+	all        map[*connection]bool // true while the connection is suspended
+	suspending map[string]bool      // kinds whose goroutines return after the current frame
+	running    map[string]int       // goroutines by kind
+	changed    chan struct{}        // notified when running changes; capacity 1
 }
 
 func newConnections(s *Server) *connections {
 	return &connections{
-		s: s, all: map[*connection]struct{}{}, suspending: map[string]bool{}, running: map[string]int{},
+		s: s, all: map[*connection]bool{}, suspending: map[string]bool{}, running: map[string]int{},
 		changed: make(chan struct{}, 1),
 	}
 }
@@ -59,13 +59,19 @@ func (cs *connections) serve(u *net.UnixConn) {
 
 func (cs *connections) start(c *connection) {
 	cs.mu.Lock()
-	cs.all[c] = struct{}{}
+	cs.all[c] = false
 	cs.running[c.kind]++
 	cs.mu.Unlock()
 	go func() {
 		suspended := cs.loop(c)
 		cs.mu.Lock()
+		for suspended && c.kind == kindRequests && !cs.suspending[kindRequests] { // the upgrade was cancelled meanwhile
+			cs.mu.Unlock()
+			suspended = cs.loop(c)
+			cs.mu.Lock()
+		}
 		cs.running[c.kind]--
+		cs.all[c] = true
 		if !suspended {
 			delete(cs.all, c)
 		}
@@ -73,11 +79,15 @@ func (cs *connections) start(c *connection) {
 		if !suspended {
 			_ = c.conn.Close()
 		}
-		select {
-		case cs.changed <- struct{}{}:
-		default:
-		}
+		cs.notify()
 	}()
+}
+
+func (cs *connections) notify() {
+	select {
+	case cs.changed <- struct{}{}:
+	default:
+	}
 }
 
 // setKind changes the kind of a connection; only its goroutine may call it.
@@ -87,6 +97,10 @@ func (cs *connections) setKind(c *connection, kind string) {
 	cs.running[c.kind]--
 	cs.running[kind]++
 	c.kind = kind
+	if !cs.suspending[kind] {
+		_ = c.conn.SetReadDeadline(time.Time{}) // suspend may have set a deadline for the previous kind
+	}
+	cs.notify()
 }
 
 func (cs *connections) isSuspending(kind string) bool {
@@ -291,20 +305,22 @@ func (cs *connections) suspend(ctx context.Context, except int, kinds ...string)
 	}
 }
 
-// continueServing restarts the goroutines of the suspended connections of the given kind. busy is the caller's own
-// connection, which is skipped because it was never suspended.
-func (cs *connections) continueServing(kind string, busy *connection) {
+// resumeRequests undoes suspend for request connections. Those that were still busy keep their goroutine.
+func (cs *connections) resumeRequests() {
 	cs.mu.Lock()
-	cs.suspending[kind] = false
-	var suspended []*connection
-	for c := range cs.all {
-		if c.kind == kind && c != busy {
-			suspended = append(suspended, c)
+	cs.suspending[kindRequests] = false
+	var restart []*connection
+	for c, suspended := range cs.all {
+		if c.kind != kindRequests {
+			continue
+		}
+		_ = c.conn.SetReadDeadline(time.Time{})
+		if suspended {
+			cs.all[c], restart = false, append(restart, c)
 		}
 	}
 	cs.mu.Unlock()
-	for _, c := range suspended {
-		_ = c.conn.SetReadDeadline(time.Time{})
+	for _, c := range restart {
 		cs.start(c)
 	}
 }

@@ -116,7 +116,7 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	defer cancel()
 	// Wait until only one request goroutine is left: the current one, which serves the Upgrade request.
 	if err := s.conns.suspend(ctx, 1, kindRequests); err != nil {
-		s.conns.continueServing(kindRequests, requester)
+		s.conns.resumeRequests()
 		return fmt.Errorf("upgrade: %w", err)
 	}
 	// This is the point of no return. If the new binary cannot be executed, the current one re-executes itself.
