@@ -109,7 +109,7 @@ func awaitPublished(ctx context.Context, path string, block bool) error {
 
 // saveRecord writes the volume's metadata file (vol_data.json). It must be called before any driver call for the volume.
 func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, attached bool) error {
-	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode())}
+	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode()), Block: v.block()}
 	if v.Persistent == nil || !attached {
 		return writeRecord(dir, r)
 	}
@@ -239,11 +239,12 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	return m.reportInUse(ctx)
 }
 
-// unpublish calls NodeUnpublishVolume and removes the target path. It calls the driver even if the mount directory is
-// missing, because an earlier attempt may have failed halfway. It does nothing for a missing block device file.
+// unpublish calls NodeUnpublishVolume and removes the target path. It calls the driver even if the path is
+// missing, because an earlier attempt may have failed halfway. A missing device file is skipped unless
+// the record shows a block volume; records of older releases never do.
 func (m *Manager) unpublish(ctx context.Context, d *driver, r *record, path string) error {
 	_, missing := os.Lstat(path)
-	if filepath.Base(path) == deviceFile && errors.Is(missing, fs.ErrNotExist) {
+	if filepath.Base(path) == deviceFile && !r.Block && errors.Is(missing, fs.ErrNotExist) {
 		return nil
 	}
 	if _, err := d.node.NodeUnpublishVolume(ctx, &pb.NodeUnpublishVolumeRequest{VolumeId: r.Handle, TargetPath: m.pathFor(d, path)}); err != nil {

@@ -24,6 +24,7 @@ type record struct {
 	Node       string `json:"nodeName,omitempty"`
 	Attachment string `json:"attachmentID,omitempty"`
 	Mode       string `json:"volumeLifecycleMode,omitempty"`
+	Block      bool   `json:"block,omitempty,string"` // quoted, because readers of this file expect only strings
 }
 
 func (r record) volumeID() volumeID { return volumeID{r.Driver, r.Handle} }
