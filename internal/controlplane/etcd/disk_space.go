@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/moby/sys/userns"
 	"golang.org/x/sys/unix"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -49,7 +50,10 @@ func (g *diskGuard) check() error {
 	if err := unix.Statfs(g.dir, &disk); err != nil {
 		return nil // allow the write; if the disk is broken, it will fail with its own error
 	}
-	free := disk.Bfree * uint64(disk.Bsize)
+	free := disk.Bavail * uint64(disk.Bsize)
+	if os.Geteuid() == 0 && !userns.RunningInUserNS() { // only the host's root may use reserved blocks
+		free = disk.Bfree * uint64(disk.Bsize)
+	}
 	if free >= plenty {
 		g.plentyAt.Store(&now)
 	}
