@@ -26,7 +26,7 @@ func start(s *session) error {
 	}
 	s.expect("quickstart runs a pod", "is Ready", "sudo proa quickstart")
 	s.expect("kubectl works without sudo", " Ready ", "proa kubectl get nodes")
-	s.expect("image import loads an archive", "busybox", "sudo proa image import busybox.tar")
+	s.expect("image import loads an archive", "busybox:1", "sudo proa image import busybox.tar")
 	s.expect("kubectl run", "condition met", `sudo proa kubectl run hello --image=proa.dev/quickstart:latest --image-pull-policy=Never --port=8080
 		sudo proa kubectl wait --for=condition=Ready pod/hello --timeout=10m`)
 	s.expect("kubectl port-forward", "(?i)html|hello", `sudo proa kubectl port-forward hello 8080 >/dev/null 2>&1 &
@@ -155,7 +155,7 @@ func resolver(s *session) error {
 	s.expect("systemd-resolved: pods resolve an external name", "192.0.2.77", client("nslookup outside.example"))
 	s.expect("systemd-resolved: pods get no loopback nameserver", `(?m)^0$`,
 		`sudo proa kubectl run dns --image=busybox:1 --restart=Never --overrides='{"spec":{"dnsPolicy":"Default"}}' --command -- cat /etc/resolv.conf >/dev/null
-		sudo proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/dns --timeout=5m >/dev/null; sudo proa kubectl logs dns | grep -c 127.0.0`)
+		sudo proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/dns --timeout=5m >/dev/null && conf=$(sudo proa kubectl logs dns) && echo "$conf" | grep -c 127.0.0`)
 	return nil
 }
 

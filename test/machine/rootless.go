@@ -19,14 +19,14 @@ func rootless(s *session) error {
 	if err := s.uploadBusybox(); err != nil {
 		return err
 	}
-	s.never("doctor reports no failures for rootless mode", "proa doctor"+dir+" 2>&1 | grep FAIL")
+	s.expect("doctor reports no failures for rootless mode", "(?m)^passed$", "proa doctor"+dir+" && echo passed")
 	if !s.expect("up starts a rootless cluster", "is Ready", "proa up --api-port 8443"+dir) {
 		fmt.Println(s.run("tail -n 40 ~/cluster/log/*.log; proa down --purge" + dir))
 		return nil
 	}
 	const kubectl = "proa kubectl" + dir + " "
 	s.expect("quickstart runs a pod", "is Ready", "proa quickstart"+dir)
-	s.expect("image import loads an archive", "busybox", "proa image import busybox.tar"+dir)
+	s.expect("image import loads an archive", "busybox:1", "proa image import busybox.tar"+dir)
 	s.expect("pods become Ready", "web condition met", kubectl+`apply -f - <<'END'
 apiVersion: v1
 kind: Pod
@@ -53,9 +53,9 @@ END
 	s.expect("a Service is reachable by name", webPage, byName)
 	s.expect("a NodePort is reachable from the host", webPage, "curl -sS --max-time 60 http://127.0.0.1:32123")
 	s.expect("containers survive kill -9 of proa", "(?m)^same$",
-		`a=$(`+rootlessSleeper+`); pkill -9 -u "$USER" -f '^[^ ]*proa server'; proa up`+dir+`; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo same`)
+		`a=$(`+rootlessSleeper+`) && pkill -9 -u "$USER" -f '^[^ ]*proa server' && proa up`+dir+` && [ "${a:-none}" = "$(`+rootlessSleeper+`)" ] && echo same`)
 	s.expect("containers survive a restart of the systemd user service", "same, new", `a=$(`+rootlessSleeper+`); unit=$(cd ~/.config/systemd/user && ls proa-*.service); b=$(systemctl --user show --property=MainPID --value $unit)
-		systemctl --user restart $unit; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo -n same,; [ "$b" != "$(systemctl --user show --property=MainPID --value $unit)" ] && echo " new"; systemctl --user status $unit`)
+		systemctl --user restart $unit; [ "${a:-none}" = "$(`+rootlessSleeper+`)" ] && echo -n same,; [ "$b" != "$(systemctl --user show --property=MainPID --value $unit)" ] && echo " new"; systemctl --user status $unit`)
 	s.run("loginctl enable-linger")
 	s.vm.disconnect()
 	s.expect("with lingering, the cluster survives a logout", webPage, "sleep 15; "+byName)

@@ -17,7 +17,7 @@ func seLinuxPolicy(s *session) error {
 		!s.expect("the suggested fix succeeds", "(?m)^installed$", "sudo sh -c \"$(grep semodule up.log | cut -d '`' -f 2)\" && echo installed") {
 		return errors.New("no container can start")
 	}
-	s.never("the fix clears the warning", "sudo proa status 2>&1 | grep SELinux")
+	s.never("the fix clears the warning", `status=$(sudo proa status) || echo "status failed"; echo "$status" | grep SELinux`)
 	return nil
 }
 

@@ -89,6 +89,9 @@ func run(ctx context.Context, args []string) error {
 	if err := cmd.Wait(); err != nil && len(failed) == 0 {
 		return fmt.Errorf("%w; see %s", err, log.Name())
 	}
+	if ran == 0 {
+		return fmt.Errorf("no group ran; see %s", log.Name())
+	}
 	fmt.Printf("%d of %d groups passed; output is in %s\n", ran-len(failed), ran, log.Name())
 	if len(failed) > 0 {
 		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
