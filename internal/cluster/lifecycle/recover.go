@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -69,8 +70,10 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	if force {
 		marker = []byte(etcd.ForcedRecovery)
 	}
-	if err := atomicfile.Write(l.ForceNewCluster(), marker, 0o600); err != nil {
+	if err := atomicfile.Write(l.ForceNewCluster(), marker, 0o600); errors.Is(err, fs.ErrPermission) {
 		return nil, errors.Join(err, process.ErrNotRoot)
+	} else if err != nil {
+		return nil, err
 	}
 	if err := stopServer(ctx, l); err != nil {
 		// Remove the recovery marker file, so that a later restart does not trigger a recovery.

@@ -91,7 +91,7 @@ func (s *Server) syncKubernetesService(ctx context.Context) error {
 		return err
 	}
 	endpoints := s.kubernetesEndpoints(port)
-	return ensure(ctx, d, "endpoints", endpoints, func(have *corev1.Endpoints) bool { //nolint:staticcheck // deprecated, and still read by many
+	return ensure(ctx, d, "endpoints", endpoints, func(have *corev1.Endpoints) bool { //nolint:staticcheck // Endpoints is deprecated, but many clients still read it
 		if equality.Semantic.DeepEqual(have.Subsets, endpoints.Subsets) {
 			return false
 		}

@@ -45,7 +45,7 @@ func parse(data []byte, binDir string) (*Providers, error) {
 		return nil, err
 	}
 	if config.APIVersion != configVersion || config.Kind != configKind {
-		return nil, fmt.Errorf("a %s of apiVersion %s is needed, not %q of %q", configKind, configVersion, config.Kind, config.APIVersion)
+		return nil, fmt.Errorf("expected kind %s and apiVersion %s, got %q and %q", configKind, configVersion, config.Kind, config.APIVersion)
 	}
 	if len(config.Providers) == 0 {
 		return nil, errors.New("providers: at least one is required")

@@ -98,7 +98,7 @@ func TestFailingProvider(t *testing.T) {
 func TestConfigurationErrors(t *testing.T) {
 	good := fmt.Sprintf(configuration, "p")
 	for _, c := range []struct{ old, new, want string }{
-		{"kubelet.config.k8s.io/v1", "kubelet.config.k8s.io/v9", "a CredentialProviderConfig of apiVersion kubelet.config.k8s.io/v1 is needed"},
+		{"kubelet.config.k8s.io/v1", "kubelet.config.k8s.io/v9", "expected kind CredentialProviderConfig and apiVersion kubelet.config.k8s.io/v1"},
 		{"name: p", "name: ../p", `providers[0]: name "../p" is not a valid binary name`},
 		{"kubelet.k8s.io/v1\n", "kubelet.k8s.io/v1alpha1\n", "but credentialprovider.kubelet.k8s.io/v1 is"},
 		{"  defaultCacheDuration: 10m\n", "", "defaultCacheDuration is required"},

@@ -58,11 +58,11 @@ func (c *console) receive() (*os.File, error) {
 	}
 	messages, err := unix.ParseSocketControlMessage(control[:n])
 	if err != nil || len(messages) != 1 {
-		return nil, fmt.Errorf("receive the terminal: got %d control messages, want 1: %w", len(messages), err)
+		return nil, errors.Join(fmt.Errorf("receive the terminal: got %d control messages, want 1", len(messages)), err)
 	}
 	fds, err := unix.ParseUnixRights(&messages[0])
 	if err != nil || len(fds) != 1 {
-		return nil, fmt.Errorf("receive the terminal: got %d descriptors, want 1: %w", len(fds), err)
+		return nil, errors.Join(fmt.Errorf("receive the terminal: got %d descriptors, want 1", len(fds)), err)
 	}
 	unix.CloseOnExec(fds[0])
 	_ = unix.SetNonblock(fds[0], true) // for Go's poller

@@ -77,7 +77,7 @@ func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) e
 		}
 		for _, other := range others {
 			if slices.ContainsFunc(podCIDRsOf(other), cidr.Overlaps) {
-				return fmt.Errorf("node %q cannot use the pod CIDR %s, which overlaps that of node %q: run `proa down --purge` on it and join it again",
+				return fmt.Errorf("node %q cannot use the pod CIDR %s, which overlaps that of node %q: run `proa down --purge` on %[1]q and join it again",
 					node.Name, text, other.Name)
 			}
 		}

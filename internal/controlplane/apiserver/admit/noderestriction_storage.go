@@ -57,7 +57,7 @@ func restrictVolumes(ctx context.Context, o NodeObjects, node string, a admissio
 	case admission.Create:
 		return restrictNewVolume(ctx, o, node, volume)
 	case admission.Update:
-		return changesOnly(a, fmt.Errorf("node %q can only update the capacity and its finalizer", node), func(v *corev1.PersistentVolume) {
+		return changesOnly(a, fmt.Errorf("node %q can only update a volume's capacity and the local provisioner's finalizer", node), func(v *corev1.PersistentVolume) {
 			v.Spec.Capacity = nil
 			v.Finalizers = slices.DeleteFunc(v.Finalizers, func(f string) bool { return f == localpath.Finalizer })
 		})

@@ -85,7 +85,7 @@ func (p PodSecurity) Validate(ctx context.Context, a admission.Attributes, _ adm
 }
 
 func rejection(a admission.Attributes, r *admissionv1.AdmissionResponse) error {
-	err := admission.NewForbidden(a, errors.New("Not allowed by PodSecurity")) //nolint:staticcheck // the API's wording
+	err := admission.NewForbidden(a, errors.New("Not allowed by PodSecurity")) //nolint:staticcheck // matches the Kubernetes message
 	status := (*apierrors.StatusError)(nil)
 	if !errors.As(err, &status) || r.Result == nil {
 		return err

@@ -75,7 +75,7 @@ func ClaimResize(get func(ctx context.Context, name string) (*storagev1.StorageC
 				return nil
 			}
 			if r.Old.Status.Phase != corev1.ClaimBound {
-				return admission.NewForbidden(r, fmt.Errorf("Only bound persistent volume claims can be expanded")) //nolint:staticcheck // the API's wording
+				return admission.NewForbidden(r, fmt.Errorf("Only bound persistent volume claims can be expanded")) //nolint:staticcheck // matches the Kubernetes message
 			}
 			name := ""
 			if r.Object.Spec.StorageClassName != nil {

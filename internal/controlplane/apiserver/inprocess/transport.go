@@ -126,7 +126,7 @@ const maxBuffered = 1 << 20
 
 var (
 	_ http.Flusher       = (*writer)(nil)
-	_ http.CloseNotifier = (*writer)(nil) //nolint:staticcheck // the library tells HTTP/2 writers by it
+	_ http.CloseNotifier = (*writer)(nil) //nolint:staticcheck // k8s.io/apiserver detects HTTP/2 response writers by this interface
 	_ io.ReaderFrom      = (*writer)(nil)
 )
 

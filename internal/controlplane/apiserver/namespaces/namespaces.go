@@ -148,11 +148,11 @@ func pinPreconditions(o *metav1.DeleteOptions, ns *corev1.Namespace) error {
 	}
 	if *p.UID != ns.UID {
 		return apierrors.NewConflict(namespacesResource, ns.Name,
-			fmt.Errorf("Precondition failed: UID in precondition: %v, UID in object meta: %v", *p.UID, ns.UID)) //nolint:staticcheck // the API's wording
+			fmt.Errorf("Precondition failed: UID in precondition: %v, UID in object meta: %v", *p.UID, ns.UID)) //nolint:staticcheck // matches the Kubernetes message
 	}
 	if p.ResourceVersion != nil && *p.ResourceVersion != ns.ResourceVersion {
 		return apierrors.NewConflict(namespacesResource, ns.Name,
-			fmt.Errorf("Precondition failed: ResourceVersion in precondition: %v, ResourceVersion in object meta: %v", *p.ResourceVersion, ns.ResourceVersion)) //nolint:staticcheck // the API's wording
+			fmt.Errorf("Precondition failed: ResourceVersion in precondition: %v, ResourceVersion in object meta: %v", *p.ResourceVersion, ns.ResourceVersion)) //nolint:staticcheck // matches the Kubernetes message
 	}
 	return nil
 }

@@ -305,7 +305,7 @@ func deleteOptions(e *policyv1.Eviction, o *metav1.CreateOptions) (*metav1.Delet
 		d.DryRun = o.DryRun
 		return d, nil
 	case len(o.DryRun) != 0 && !reflect.DeepEqual(o.DryRun, d.DryRun):
-		return nil, fmt.Errorf("Non-matching dry-run options in request and content: %v and %v", o.DryRun, d.DryRun) //nolint:staticcheck // the API's wording
+		return nil, fmt.Errorf("Non-matching dry-run options in request and content: %v and %v", o.DryRun, d.DryRun) //nolint:staticcheck // matches the Kubernetes message
 	default:
 		return d, nil
 	}

@@ -123,7 +123,7 @@ func (i scaleInfo) UpdatedObject(ctx context.Context, old runtime.Object) (runti
 	}
 	if scale.UID != "" && scale.UID != m.GetUID() {
 		return nil, apierrors.NewConflict(schema.GroupResource{Group: gv.Group, Resource: i.s.resource.Resource + "/scale"}, i.name,
-			fmt.Errorf("Precondition failed: UID in precondition: %v, UID in object meta: %v", scale.UID, m.GetUID())) //nolint:staticcheck // the API's wording
+			fmt.Errorf("Precondition failed: UID in precondition: %v, UID in object meta: %v", scale.UID, m.GetUID())) //nolint:staticcheck // matches the Kubernetes message
 	}
 	setReplicas(obj, scale.Spec.Replicas)
 	m.SetResourceVersion(scale.ResourceVersion)

@@ -169,10 +169,10 @@ func (a *Authenticator) account(ctx context.Context, namespace, name string, uid
 func (a *Authenticator) checkLegacy(ctx context.Context, token string, c *claims) (*serviceaccount.ServiceAccountInfo, error) {
 	secret, err := a.lookup.Secret(ctx, c.LegacyNamespace, c.LegacySecret)
 	if err != nil || secret.DeletionTimestamp != nil {
-		return nil, errors.New("Token has been invalidated") //nolint:staticcheck // the API's wording
+		return nil, errors.New("Token has been invalidated") //nolint:staticcheck // matches the Kubernetes message
 	}
 	if subtle.ConstantTimeCompare(secret.Data[corev1.ServiceAccountTokenKey], []byte(token)) == 0 {
-		return nil, errors.New("Token does not match server's copy") //nolint:staticcheck // the API's wording
+		return nil, errors.New("Token does not match server's copy") //nolint:staticcheck // matches the Kubernetes message
 	}
 	account, err := a.account(ctx, c.LegacyNamespace, c.LegacyAccount, c.LegacyAccountUID)
 	if err != nil {

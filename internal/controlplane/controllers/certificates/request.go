@@ -71,7 +71,7 @@ func checkNode(r *x509.CertificateRequest, usages []certificatesv1.KeyUsage, wan
 	case !slices.Equal(r.Subject.Organization, []string{"system:nodes"}):
 		return errors.New("subject organization is not system:nodes")
 	case len(r.EmailAddresses) > 0:
-		return errors.New("Email subjectAltNames are not allowed") //nolint:staticcheck // the wording of Kubernetes
+		return errors.New("Email subjectAltNames are not allowed") //nolint:staticcheck // matches the Kubernetes message
 	case len(r.URIs) > 0:
 		return errors.New("URI subjectAltNames are not allowed")
 	case !strings.HasPrefix(r.Subject.CommonName, "system:node:"):

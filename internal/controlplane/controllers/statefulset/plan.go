@@ -153,7 +153,8 @@ func (w *planner) manage() {
 	}
 	unhealthy := w.firstUnavailableSurplus()
 	for _, p := range w.surplus {
-		if ok := w.scaleDown(p, unhealthy); !ok && !w.parallel() {
+		w.scaleDown(p, unhealthy)
+		if !w.parallel() {
 			return
 		}
 	}
@@ -241,17 +242,11 @@ func (w *planner) remove(p *v1.Pod) {
 	}
 }
 
-// scaleDown deletes the surplus pod p. With OrderedReady, it skips an unhealthy p unless p is also the second argument,
-// which is the unhealthy surplus pod with the lowest ordinal.
-func (w *planner) scaleDown(p, unhealthy *v1.Pod) (ok bool) {
-	if p.DeletionTimestamp != nil {
-		return false
+// scaleDown deletes a surplus pod. With OrderedReady, the only unhealthy pod that may be deleted is firstUnhealthy.
+func (w *planner) scaleDown(p, firstUnhealthy *v1.Pod) {
+	if w.parallel() || p == firstUnhealthy || p.Status.Phase == v1.PodRunning && w.available(p) {
+		w.remove(p)
 	}
-	if !w.parallel() && p != unhealthy && (p.Status.Phase != v1.PodRunning || !w.available(p)) {
-		return false
-	}
-	w.remove(p)
-	return false
 }
 
 // firstUnavailableSurplus returns the unavailable surplus pod with the lowest ordinal.
