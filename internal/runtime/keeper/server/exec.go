@@ -130,7 +130,7 @@ func execStdio(r keeper.ExecRequest, files []*os.File) (Stdio, error) {
 // upgrade interrupted it; the next binary continues the session.
 func (s *Server) serveExec(conn *wire.Conn, e *execSession) (finished bool) {
 	gone := make(chan error, 1)
-	go func() { gone <- e.readSignals(conn) }()
+	go func() { gone <- s.forwardSignals(conn, e) }()
 	select {
 	case exit := <-e.exit:
 		status := keeper.ExitStatus{Code: exit.Code, Signal: exit.Signal}
@@ -154,8 +154,9 @@ func (s *Server) serveExec(conn *wire.Conn, e *execSession) (finished bool) {
 	}
 }
 
-func (e *execSession) readSignals(conn *wire.Conn) error {
-	for {
+func (s *Server) forwardSignals(conn *wire.Conn, e *execSession) error {
+	// An upgrade interrupts Receive with a deadline, but Receive clears that if a frame arrives at the same time.
+	for !s.conns.isSuspending(kindExec) {
 		_, body, files, err := conn.Receive()
 		wire.CloseAll(files)
 		if err != nil {
@@ -167,4 +168,5 @@ func (e *execSession) readSignals(conn *wire.Conn) error {
 		}
 		_ = e.proc.Signal(m.Signal)
 	}
+	return wire.ErrIdle
 }
