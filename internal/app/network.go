@@ -63,7 +63,7 @@ func (s *system) reservedPorts() (ports []uint16) {
 
 // hostAddrs returns the current addresses of this host and of the control plane. A server uses the address at which
 // other nodes reach it. The --node-ip flag overrides the host's address.
-func (s *system) hostAddrs(ctx context.Context) (m podnet.MachineAddrs) {
+func (s *system) hostAddrs(ctx context.Context) (m podnet.HostAddrs) {
 	if s.role == RoleAgent {
 		var err error
 		if m.Server, m.Own, err = s.node.member.get().Addresses(ctx); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/cluster/volumes"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -27,7 +28,7 @@ func newBackup(findCluster clusterFinder) *cobra.Command {
 		Short: "Back up the running cluster to a file",
 		Long: `Back up the running cluster's state, keys and settings to a file, and verify the
 file. With --volumes, include the data of all nodes' local-path volumes; the command
-fails if one is out of reach. On an agent, --volumes saves only that node's volumes.
+fails if one is unreachable. On an agent, --volumes saves only that node's volumes.
 
 The file contains the cluster's private keys and Secrets, so store it securely.
 Use "proa restore" to restore it.`,
@@ -47,7 +48,7 @@ Use "proa restore" to restore it.`,
 	return cmd
 }
 
-func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, path string, volumes, allowPartial bool) error {
+func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, path string, withVolumes, allowPartial bool) error {
 	client := control.Dial(l.Control())
 	if _, err := client.Status(ctx); errors.Is(err, control.ErrNotRunning) {
 		return fmt.Errorf("no cluster is running in %s: start it with `proa up`, or restore from its snapshots (`proa restore` lists them)", l.Data)
@@ -60,10 +61,10 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	}
 	size, err := backup.WriteFile(path, func(w io.Writer) error {
 		counted := &byteProgress{w: w, out: progress, next: time.Now().Add(progressInterval)}
-		if volumes && access.API != nil {
-			return clusterBackup{access, l, allowPartial, progress}.write(ctx, counted)
+		if withVolumes && access.API != nil {
+			return volumes.Backup(ctx, counted, progress, access, l, allowPartial)
 		}
-		return client.Backup(ctx, counted, volumes)
+		return client.Backup(ctx, counted, withVolumes)
 	})
 	if err != nil {
 		return err

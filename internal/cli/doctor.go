@@ -29,7 +29,7 @@ the cluster is running, also test the pod network. Exits with 1 if a check fails
 				return doctorRootless(cmd.Context(), cmd.OutOrStdout(), l)
 			}
 			c := doctor.ConfigFor(cmd.Context(), l)
-			c.APIPort, c.Programs = port, binaries.Check
+			c.APIPort, c.Binaries = port, binaries.Check
 			if failed := doctor.Print(cmd.OutOrStdout(), doctor.Checks(c)); failed > 0 {
 				return process.ErrReported
 			}

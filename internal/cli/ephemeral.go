@@ -15,7 +15,7 @@ import (
 // parentFlag passes a PID to the server started by `proa up --ephemeral`. The server stops when that process exits.
 const parentFlag = lifecycle.ParentFlag
 
-var errAPIOnly = errors.New("--api-only works with --ephemeral")
+var errAPIOnly = errors.New("--api-only requires --ephemeral")
 
 func ephemeralFlags(f *pflag.FlagSet, c *config.Config) {
 	f.BoolVar(&c.Ephemeral, "ephemeral", false, "keep the cluster in memory, print its kubeconfig, and delete it when the calling process exits")

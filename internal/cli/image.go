@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,10 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/imagestore"
 	"github.com/proa-project/proa/internal/cluster/usersession"
-	"github.com/proa-project/proa/internal/config/httpproxy"
-	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
@@ -38,57 +35,20 @@ other nodes of the cluster.`,
 	return cmd
 }
 
-// withImages calls fn with the cluster's image store: through the running server, or opened directly in the data
-// directory when no server runs. A missing store is created.
 func withImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
 	if err != nil {
 		return err
 	}
-	return withStore(ctx, l, l.Images(), fn)
+	return imagestore.With(ctx, l, fn)
 }
 
-// withPresentImages is like withImages, for commands that only use existing images. It does not create the data
-// directory, which could later be mistaken for an existing cluster.
 func withPresentImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
 	if err != nil {
 		return err
 	}
-	root := l.Images()
-	if _, err := os.Stat(root); errors.Is(err, os.ErrNotExist) {
-		if root, err = os.MkdirTemp("", "proa-images-"); err != nil {
-			return err
-		}
-		defer os.RemoveAll(root)
-	}
-	return withStore(ctx, l, root, fn)
-}
-
-// withStore calls fn with the running server's image store or, if no server is running, with the store in the given
-// directory.
-func withStore(ctx context.Context, l layout.Layout, root string, fn func(images.Manager) error) error {
-	if client, ok := images.Dial(l.ImagesSocket()); ok {
-		return fn(client)
-	}
-	store, err := images.Open(ctx, images.Config{Root: root, Cache: datadir.ImageCache(), RegistriesConfigPath: l.Registries(), Proxy: func() (httpproxy.Settings, error) {
-		saved, err := httpproxy.Load(httpproxy.Path(l.Data), httpproxy.Settings{})
-		return saved.WithEnvironment(), err
-	}})
-	if errors.Is(err, images.ErrInUse) {
-		return fmt.Errorf("the images in %s are in use, and no server responds on %s: another image command is running, or a server is starting", l.Images(), l.ImagesSocket())
-	}
-	if err != nil {
-		return imageAccess(l, err)
-	}
-	return errors.Join(fn(store), store.Close())
-}
-
-func imageAccess(l layout.Layout, err error) error {
-	if errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("%w (the images in %s are owned by root: use sudo)", err, l.Data)
-	}
-	return err
+	return imagestore.WithExisting(ctx, l, fn)
 }
 
 func newImagePull(findCluster clusterFinder) *cobra.Command {
@@ -143,7 +103,7 @@ func newImageList(findCluster clusterFinder) *cobra.Command {
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		all, err := inStores(cmd.Context(), stores, withPresentImages, func(node string, m images.Manager) (listed []listedImage, err error) {
+		all, err := forEachStore(cmd.Context(), stores, withPresentImages, func(node string, m images.Manager) (listed []listedImage, err error) {
 			have, err := m.List(cmd.Context())
 			for _, img := range have {
 				listed = append(listed, listedImage{node, img})

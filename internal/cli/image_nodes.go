@@ -34,9 +34,9 @@ func newImageStores(cmd *cobra.Command, findCluster clusterFinder) *imageStores 
 // localStore is a function, such as withImages, that calls fn with this host's image store.
 type localStore func(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error
 
-// inStores runs the callback on every selected store and returns the partial results and joined errors. The callback's
+// forEachStore runs the callback on every selected store and returns the partial results and joined errors. The callback's
 // node argument is "" for this host's store.
-func inStores[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
+func forEachStore[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
 	if !s.namesNodes() {
 		if s.needsAPI() {
 			local = s.throughAPI
@@ -85,7 +85,7 @@ func (s *imageStores) throughAPI(ctx context.Context, _ clusterFinder, fn func(i
 func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do func(m images.Manager, progress func(images.Progress)) ([]string, error)) error {
 	line := newProgressLine(cmd.ErrOrStderr(), what)
 	line.live = line.live && !s.several()
-	lines, err := inStores(cmd.Context(), s, local, func(node string, m images.Manager) ([]string, error) {
+	lines, err := forEachStore(cmd.Context(), s, local, func(node string, m images.Manager) ([]string, error) {
 		lines, err := do(m, line.show)
 		for i := 0; node != "" && i < len(lines); i++ {
 			lines[i] = node + ": " + lines[i]

@@ -21,8 +21,8 @@ func newKeys(findCluster clusterFinder) *cobra.Command {
 		Use:   "keys",
 		Short: "Rotate the cluster's CAs and service account key",
 		Long: `Rotate the cluster CA, the CAs of the front proxy and etcd, and the service account key
-while pods keep running. "rotate" moves the cluster to new keys, and "retire" ends the
-trust in the old ones.`,
+while pods keep running. "rotate" moves the cluster to new keys, and "retire" stops
+trusting the old ones.`,
 		Example: `  proa keys rotate
   proa keys status
   proa keys retire`,
@@ -136,9 +136,9 @@ func printKeys(out io.Writer, s rotation.Status) {
 	fmt.Fprintf(out, "stage: %s\nCA:    %s\n", s.Stage, s.CAHash)
 	switch {
 	case s.Retired:
-		fmt.Fprintf(out, "The old keys are retired. That also cuts off earlier join tokens, %s.\nTake a new backup: earlier ones hold the old keys.\n", unlistedKeyUsers)
+		fmt.Fprintf(out, "The old keys are retired. That also invalidates earlier join tokens, %s.\nTake a new backup: earlier ones hold the old keys.\n", unlistedKeyUsers)
 		if len(s.Holdouts) > 0 {
-			fmt.Fprintln(out, "These are cut off:")
+			fmt.Fprintln(out, "These can no longer authenticate:")
 		}
 		for _, h := range s.Holdouts {
 			fmt.Fprintf(out, "  %s %s\n", h.Kind, printable.Line(h.Name))

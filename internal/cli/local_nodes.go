@@ -162,7 +162,7 @@ func newNodeStop(findCluster clusterFinder) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop NAME...",
 		Short: "Stop a local node, as if its host had failed",
-		Long: `Stop a local node and its pods without telling the cluster, as if its host had failed.
+		Long: `Stop a local node and its pods without notifying the cluster, as if its host had failed.
 Its volumes are kept. It stays stopped until "proa node start".`,
 		Example: "  proa node stop worker-1",
 		Args:    cobra.MinimumNArgs(1),

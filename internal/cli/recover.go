@@ -22,7 +22,7 @@ that reached only the lost servers are gone. To bring another server back, join 
 again with a token from "proa token create --server"; its volumes are kept.
 
 The command is rejected while another server responds, unless --force is set.
-A server that is running without systemd restarts without it.`,
+A server that is not a systemd service is restarted as a background process.`,
 		Example: "  proa recover",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

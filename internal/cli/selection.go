@@ -41,7 +41,7 @@ type selection struct {
 func newSelection(root *cobra.Command) *selection {
 	s := &selection{flags: root.PersistentFlags(), cmd: root}
 	s.flags.String(nameFlag, "", "name of the cluster (default: $"+datadir.NameEnv+", or "+datadir.DefaultName+")")
-	s.flags.String(clusterFlag, "", "same as --name, also for commands that have a --name of their own")
+	s.flags.String(clusterFlag, "", "same as --name, also for commands where --name has another meaning")
 	s.flags.String(dataDirFlag, layout.DefaultData, "select the cluster by its data directory instead")
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		s.cmd = cmd

@@ -80,7 +80,7 @@ func bundleSource(ctx context.Context, l layout.Layout) bundle.Source {
 		}},
 		{Name: "doctor.txt", Write: func(ctx context.Context, w io.Writer) error {
 			c := doctor.ConfigFor(ctx, l)
-			c.Programs = binaries.Check
+			c.Binaries = binaries.Check
 			doctor.Print(w, doctor.Checks(c))
 			return nil
 		}},

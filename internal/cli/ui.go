@@ -88,7 +88,7 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 			return why.PodFromAPI(ctx, cluster, namespace, name)
 		},
 		Diagnose: func(ctx context.Context, scope string, object []string) (any, error) {
-			return why.Ask(ctx, cluster, why.Question{Args: object, Namespace: scope, Fallback: namespace})
+			return why.Ask(ctx, cluster, why.Query{Args: object, Namespace: scope, Fallback: namespace})
 		},
 	})
 	if err != nil {

@@ -58,7 +58,7 @@ end may be an IP address.`,
 				}
 				return printConnection(cmd.OutOrStdout(), c, format)
 			}
-			q := why.Question{Args: args, Fallback: why.ContextNamespace(kubeconfig)}
+			q := why.Query{Args: args, Fallback: why.ContextNamespace(kubeconfig)}
 			if cmd.Flags().Changed("namespace") && !everywhere {
 				q.Namespace = namespace
 			}
@@ -66,7 +66,7 @@ end may be an IP address.`,
 			if err != nil {
 				return err
 			}
-			return printAnswer(cmd.OutOrStdout(), answer, format, all)
+			return printResult(cmd.OutOrStdout(), answer, format, all)
 		},
 	}
 	f := cmd.Flags()
@@ -81,7 +81,7 @@ end may be an IP address.`,
 	return cmd
 }
 
-func printAnswer(w io.Writer, answer why.Answer, format output, all bool) error {
+func printResult(w io.Writer, answer why.Result, format output, all bool) error {
 	if format == asJSON {
 		return writeJSON(w, answer)
 	}

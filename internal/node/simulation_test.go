@@ -161,7 +161,7 @@ func (s *simulation) run() {
 	s.quiet()
 }
 
-func (s *simulation) tell(format string, args ...any) {
+func (s *simulation) logf(format string, args ...any) {
 	s.story = append(s.story, fmt.Sprintf("%6.1fs ", time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).Seconds())+fmt.Sprintf(format, args...))
 }
 
@@ -218,7 +218,7 @@ func (s *simulation) pass(d time.Duration) {
 	select {
 	case <-timer.C:
 	case <-s.life.died:
-		s.tell("the agent is killed at: %s", s.life.armed)
+		s.logf("the agent is killed at: %s", s.life.armed)
 		s.passed.count(s.life.armed)
 		s.restart()
 		<-timer.C
@@ -242,7 +242,7 @@ func (s *simulation) step() {
 	case n < 13:
 		s.breakRuntime()
 	case n == 13:
-		s.tell("the agent is killed at rest")
+		s.logf("the agent is killed at rest")
 		s.restart()
 	case n < 18:
 		points := crashPoints
@@ -283,7 +283,7 @@ func (s *simulation) createOne() {
 	}
 	s.made++
 	p := s.drawPod(fmt.Sprintf("p%d", s.made))
-	s.tell("create %s", describeSpec(p))
+	s.logf("create %s", describeSpec(p))
 	s.api.create(p)
 }
 
@@ -294,12 +294,12 @@ func (s *simulation) deleteOne() {
 	}
 	grace := int64(s.rnd.IntN(4))
 	if s.rnd.IntN(5) == 0 {
-		s.tell("%s is gone", p.Name)
+		s.logf("%s is gone", p.Name)
 		s.truth.ends(p.UID)
 		s.api.force(p.Name)
 		return
 	}
-	s.tell("delete %s within %d s", p.Name, grace)
+	s.logf("delete %s within %d s", p.Name, grace)
 	s.truth.ends(p.UID)
 	s.api.delete(p.Name, grace)
 }
@@ -316,17 +316,17 @@ func (s *simulation) changeOne() {
 	case 0:
 		c.Image += "x"
 		s.truth.changed(p.UID, c.Name)
-		s.tell("%s/%s gets another image", p.Name, c.Name)
+		s.logf("%s/%s gets another image", p.Name, c.Name)
 	case 1:
 		next.Spec.ActiveDeadlineSeconds = new(int64(1 + s.rnd.IntN(20)))
-		s.tell("%s gets a deadline of %d s", p.Name, *next.Spec.ActiveDeadlineSeconds)
+		s.logf("%s gets a deadline of %d s", p.Name, *next.Spec.ActiveDeadlineSeconds)
 	default:
 		if len(c.Resources.Requests) > 0 {
 			c.Resources = resourcesOf(1 + s.rnd.IntN(20))
 			if resizeRestarts(c) {
 				s.truth.changed(p.UID, c.Name)
 			}
-			s.tell("%s/%s is resized to %v", p.Name, c.Name, c.Resources.Requests.Cpu())
+			s.logf("%s/%s is resized to %v", p.Name, c.Name, c.Resources.Requests.Cpu())
 		}
 	}
 	s.api.update(next)
@@ -340,7 +340,7 @@ func (s *simulation) resizeOne() {
 			c := &next.Spec.Containers[i]
 			if next.DeletionTimestamp == nil && len(c.Resources.Requests) > 0 && !resizeRestarts(c) {
 				c.Resources = resourcesOf(1 + s.rnd.IntN(20))
-				s.tell("%s/%s is resized to %v", name, c.Name, c.Resources.Requests.Cpu())
+				s.logf("%s/%s is resized to %v", name, c.Name, c.Resources.Requests.Cpu())
 				s.api.update(next)
 				return
 			}
@@ -357,15 +357,15 @@ func (s *simulation) hurtContainer() {
 	id := list[s.rnd.IntN(len(list))]
 	switch s.rnd.IntN(8) {
 	case 0:
-		s.tell("%s is forgotten by the runtime", s.truth.name(id))
+		s.logf("%s is forgotten by the runtime", s.truth.name(id))
 		s.truth.forget(id)
 		s.runtime.Forget(id)
 	case 1:
-		s.tell("%s runs out of memory", s.truth.name(id))
+		s.logf("%s runs out of memory", s.truth.name(id))
 		s.runtime.OOMKill(id)
 	default:
 		code := int32(s.rnd.IntN(3))
-		s.tell("%s exits with %d", s.truth.name(id), code)
+		s.logf("%s exits with %d", s.truth.name(id), code)
 		s.runtime.Exit(id, code)
 	}
 }
@@ -376,7 +376,7 @@ func (s *simulation) hurtSandbox() {
 		return
 	}
 	box := resp.Items[s.rnd.IntN(len(resp.Items))]
-	s.tell("the sandbox of %s dies", box.Metadata.Name)
+	s.logf("the sandbox of %s dies", box.Metadata.Name)
 	s.runtime.KillSandbox(box.Id)
 }
 
@@ -391,19 +391,19 @@ func (s *simulation) breakRuntime() {
 	n := 1 + s.rnd.IntN(2)
 	switch s.rnd.IntN(4) {
 	case 0:
-		s.tell("%d answers of %s get lost", n, method)
+		s.logf("%d answers of %s get lost", n, method)
 		s.truth.injectFailure()
 		s.runtime.FailAfter(method, fmt.Errorf("the answer got lost"), n)
 	case 1:
-		s.tell("%s takes its time", method)
+		s.logf("%s takes its time", method)
 		s.runtime.Delay(method, time.Duration(s.rnd.IntN(3000))*time.Millisecond)
 	case 2:
 		drop := s.rnd.IntN(2) == 0
-		s.tell("events get lost: %v", drop)
+		s.logf("events get lost: %v", drop)
 		s.runtime.DropEvents(drop)
 		s.runtime.CutEvents()
 	default:
-		s.tell("%s fails %d times", method, n)
+		s.logf("%s fails %d times", method, n)
 		s.truth.injectFailure()
 		s.runtime.Fail(method, fmt.Errorf("made to fail"), n)
 	}
@@ -417,7 +417,7 @@ func (s *simulation) probeOne() {
 	kind := []podlife.ProbeKind{podlife.Startup, podlife.Liveness, podlife.Readiness}[s.rnd.IntN(3)]
 	verdict := []podlife.Verdict{podlife.Success, podlife.Failure}[s.rnd.IntN(2)]
 	if s.probes.sendAny(p.UID, kind, verdict) {
-		s.tell("%s: %s probe: %s", p.Name, kind, verdict)
+		s.logf("%s: %s probe: %s", p.Name, kind, verdict)
 	}
 }
 

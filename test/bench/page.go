@@ -14,7 +14,7 @@ func (r Report) page() []byte {
 
 Measured with `+"`make bench`"+` at %s, commit %s, on %s.
 
-The upstream column is a recorded run of Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 on the same kind of host, with the same image and
+The upstream column is a recorded run of Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 on another 2-CPU host, with the same image and
 client. It had no service proxy or DNS, which proa's results include. proa has not been measured against k3s, kind or minikube.
 
 `, r.Date, r.Commit, r.Machine)

@@ -148,7 +148,7 @@ func (w *whyCorpus) run(commands func(whyCase) []string) {
 
 // ask calls the command's implementation directly, to avoid starting hundreds of processes.
 func (w *whyCorpus) ask(namespace, args string) []explain.Finding {
-	answer, err := why.Ask(w.Context(), w.access, why.Question{Namespace: namespace, Args: strings.Fields(args)})
+	answer, err := why.Ask(w.Context(), w.access, why.Query{Namespace: namespace, Args: strings.Fields(args)})
 	w.must(err)
 	if answer.Diagnosis != nil {
 		return answer.Diagnosis.Findings

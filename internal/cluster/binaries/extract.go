@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// binaryMode lets all users execute pause, because root in a pod's user namespace is unprivileged on the host.
+// binaryMode lets all users run the pause binary, because root in a pod's user namespace is unprivileged on the host.
 const binaryMode = 0o755
 
 // extract writes the binaries of payload into a directory where they can be executed, and returns that directory.

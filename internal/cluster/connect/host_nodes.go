@@ -45,7 +45,7 @@ func hostNodes(nodes []v1.Node, name, bootID string) ([]string, error) {
 		}
 	}
 	if len(servers) != 1 {
-		return nil, errors.New("cannot tell which node is meant: the command needs --node or --all-nodes")
+		return nil, errors.New("no node is selected: the command needs --node or --all-nodes")
 	}
 	return append(servers, local...), nil
 }

@@ -52,7 +52,7 @@ func openCluster(list string, c config.Config) (config.Cluster, error) {
 	return loaded, nil
 }
 
-// lockList creates the directory and locks it.
+// lockList locks the directory that lists the host's clusters, creating it if needed.
 func lockList(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err

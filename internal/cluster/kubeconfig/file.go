@@ -93,7 +93,7 @@ func read(path string) ([]byte, error) {
 	return text, err
 }
 
-// lock takes the lock file that kubectl and kind take too.
+// lock creates path.lock, the lock file that kubectl and other tools use for a kubeconfig.
 func lock(ctx context.Context, path string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()

@@ -104,7 +104,7 @@ func (c Config) nodeNames(ctx context.Context) ([]string, error) {
 	}
 	names := []string{c.Cluster.Node}
 	for _, n := range nodes.Items {
-		if n.Name != c.Cluster.Node && n.Labels[Label] == "" && n.Annotations[podnet.MachineAnnotation] != "" {
+		if n.Name != c.Cluster.Node && n.Labels[Label] == "" && n.Annotations[podnet.HostAnnotation] != "" {
 			return nil, fmt.Errorf("node %s is on another host, which could not reach a local node: add hosts with `proa token create` instead", n.Name)
 		}
 		names = append(names, n.Name)

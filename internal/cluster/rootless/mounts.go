@@ -32,7 +32,7 @@ func prepareMounts(c Config) error {
 		return err
 	}
 	defer unix.Close(run)
-	services := runtimeFolder(c.User)
+	services := userRuntimeDir(c.User)
 	sockets, socketsErr := openDir(services)
 	if socketsErr == nil {
 		defer unix.Close(sockets)

@@ -136,7 +136,7 @@ func (c Config) startHolder(userNamespace int) (int, error) {
 	defer report.Close()
 	cmd := exec.Command("nsenter", append([]string{"--target", strconv.Itoa(userNamespace), "--user", "--"}, c.Holder...)...)
 	cmd.Dir = "/"
-	// Hold reports on fd 3. Earlier steps, such as nsenter, report their errors on stderr.
+	// The child process (see Hold) writes its result to fd 3. Earlier steps, such as nsenter, report their errors on stderr.
 	cmd.Stderr, cmd.ExtraFiles = w, []*os.File{w}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = cmd.Start()

@@ -10,10 +10,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/account"
 )
 
-// runtimeFolder returns the user's runtime directory, which pam_systemd(8) creates.
-func runtimeFolder(user int) string { return fmt.Sprintf("/run/user/%d", user) }
+// userRuntimeDir returns the user's runtime directory, which pam_systemd(8) creates.
+func userRuntimeDir(user int) string { return fmt.Sprintf("/run/user/%d", user) }
 
-func runtimeDir() string { return cmp.Or(os.Getenv("XDG_RUNTIME_DIR"), runtimeFolder(os.Getuid())) }
+func runtimeDir() string { return cmp.Or(os.Getenv("XDG_RUNTIME_DIR"), userRuntimeDir(os.Getuid())) }
 
 // ManagedBySystemd reports whether a systemd user manager is available to delegate cgroups.
 func ManagedBySystemd() bool {

@@ -26,7 +26,7 @@ func (s Unit) writeEnvironment(token string) error {
 	if len(lines) == 0 && token == "" {
 		old, err := os.ReadFile(path)
 		if err != nil || !strings.Contains(string(old), config.TokenEnv+"=") {
-			return nil // keep the environment file of the previous start
+			return nil // keep the existing environment file
 		}
 	}
 	if token != "" {

@@ -26,7 +26,7 @@ func adapt(all objects, node, storage string) {
 	for _, object := range all {
 		switch o := object.(type) {
 		case *v1.Node:
-			for _, key := range []string{podnet.MachineAnnotation, podnet.SourcesAnnotation, nodemeta.WireGuardKey} {
+			for _, key := range []string{podnet.HostAnnotation, podnet.SourcesAnnotation, nodemeta.WireGuardKey} {
 				delete(o.Annotations, key)
 			}
 		case *v1.Pod:

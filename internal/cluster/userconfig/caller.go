@@ -23,7 +23,7 @@ func CallersFiles() []string {
 	return nil
 }
 
-// DroppedBySudo reads an environment variable from the parent process if that is sudo, and returns "" otherwise. sudo
+// DroppedBySudo reads an environment variable from the parent sudo process. It returns "" without sudo. sudo
 // strips variables such as PROA_CLUSTER by default, which could make a command silently use the wrong cluster.
 func DroppedBySudo(variable string) string {
 	parent := os.Getppid()

@@ -44,7 +44,7 @@ func TestWritesToStalledPeerFail(t *testing.T) {
 	}
 }
 
-func TestWritesToAPeerBehindACutEnd(t *testing.T) {
+func TestWritesToAPartitionedPeerTimeOut(t *testing.T) {
 	stream, peer := connectPeer(t)
 	raw, err := peer.SyscallConn()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // Many watches that end at the same time, while there are writes, don't block one another, nor new ones.
-func TestManyWatchesEndAtOnce(t *testing.T) {
+func TestCancellingManyWatches(t *testing.T) {
 	s := start(t, t.TempDir())
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

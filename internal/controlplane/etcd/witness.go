@@ -136,7 +136,7 @@ func (w *witness) exchange(ctx context.Context, more []string) error {
 			if err == nil && other.Cluster == own.Cluster && other.Member == own.Member && other.Process != own.Process {
 				duplicates[i] = fmt.Errorf("%w, which is at %s", ErrDuplicate, url)
 			} else if err == nil {
-				w.hear(other)
+				w.observe(other)
 			}
 		})
 	}
@@ -171,7 +171,7 @@ func (w *witness) ServeHTTP(resp http.ResponseWriter, r *http.Request) {
 		http.Error(resp, err.Error(), http.StatusBadRequest)
 		return
 	}
-	w.hear(other)
+	w.observe(other)
 	_ = json.NewEncoder(resp).Encode(w.testify(r.Context())) // fails only if the other member has disconnected
 }
 
@@ -213,9 +213,9 @@ func durableIndex(ctx context.Context, member *etcdserver.EtcdServer) (index uin
 	return index, member.LinearizableReadNotify(ctx) == nil
 }
 
-// hear saves the log indexes that a peer has sent. If the peer knows of a higher index for this member than the local
-// log has, the data directory was rolled back, and hear halts the member instead.
-func (w *witness) hear(other testimony) {
+// observe saves the log indexes that a peer has sent. If the peer knows of a higher index for this member than the local
+// log has, the data directory was rolled back, and observe halts the member instead.
+func (w *witness) observe(other testimony) {
 	w.mu.Lock()
 	start, member, closed := w.start, w.member.Load(), w.closed
 	w.mu.Unlock()

@@ -13,6 +13,7 @@
 // The scheduling logic is in the following files, which have no side effects:
 //
 //	cluster.go         the cache: nodes, their pods, and indexes; node.go, pod.go, pod_index.go its parts
+//	resources.go       resource amounts and host ports
 //	topology.go        counts per topology domain
 //	equivalence.go     results that are the same for all replicas of a workload
 //	request.go         a pod to schedule, evaluated against the cache
@@ -21,6 +22,7 @@
 //	place.go           the search for a node
 //	rejections.go      per-node filter results for an unschedulable pod, reused for its replicas
 //	fit_error.go       the message for a pod that fits nowhere
+//	explain.go         each node's reasons for rejecting a pod, for `proa why`
 //	preempt.go         which pods to delete, and on which node
 //	nominee.go         pods with a nominated node
 //	queue.go           the order of pods, and their backoff

@@ -10,7 +10,7 @@ const (
 	minFeasibleNodes   = 100
 	minFeasiblePercent = 5
 	maxFeasiblePercent = 50
-	percentStep        = 125 // the percentage drops by one point for every percentStep nodes
+	percentStep        = 125 // the share of nodes to find drops by one percentage point per this many nodes
 )
 
 func feasibleNodesToFind(nodes int) int {

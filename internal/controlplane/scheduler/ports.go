@@ -80,7 +80,7 @@ type Reservation interface {
 // claimKind describes one kind of claim, volumes or devices: its Claims implementation and the filters that it affects.
 type claimKind struct {
 	Claims
-	filter Filters // the filter that rejects a node because of these claims
+	filter Filters // the filter that rejects a node because of a PVC or ResourceClaim
 	helped Filters // pods rejected by these filters are retried when a volume or device changes
 }
 

@@ -24,8 +24,8 @@ type Config struct {
 	DataDir string
 	Exists  bool // the data directory already holds a cluster
 	APIPort int  // port that must be free; 0 skips the check
-	// Programs returns an error if a binary that proa runs is missing. If nil, the check is skipped.
-	Programs func() error
+	// Binaries returns an error if a binary that proa runs is missing. If nil, the check is skipped.
+	Binaries func() error
 	// PodNetwork returns an error if pods cannot open the connections they need. If no node is running, the field is
 	// nil and the check is skipped.
 	PodNetwork func() error
@@ -40,14 +40,14 @@ func Checks(c Config) []Check {
 		{Name: "root", Remedy: sudoRemedy(process.Executable()), Try: root, Gate: true},
 		{Name: "namespaces", Remedy: "Use a kernel (or a container) that allows creating network, mount, PID, IPC and UTS namespaces", Try: namespaces},
 		{Name: "overlay file system", Remedy: anotherFileSystem, Try: func() error { return overlay(c.DataDir) }},
-		{Name: "control groups", Remedy: "Mount cgroup v2 at /sys/fs/cgroup, or the v1 controllers cpu, cpuset, memory, pids and devices", Try: controllers},
+		{Name: "cgroups", Remedy: "Mount cgroup v2 at /sys/fs/cgroup, or the v1 controllers cpu, cpuset, memory, pids and devices", Try: controllers},
 		{Name: "network", Remedy: "Allow NET_ADMIN, and load nf_tables with `modprobe nf_tables`", Try: network},
-		{Name: "links to other nodes", Remedy: "Load it with `modprobe vxlan`", Without: "pods cannot reach pods on other nodes", Try: tunnels},
+		{Name: "VXLAN", Remedy: "Load it with `modprobe vxlan`", Without: "pods cannot reach pods on other nodes", Try: tunnels},
 		{Name: "IPv6", Remedy: "Load it with `modprobe nft_fib_ipv6`, or use another kernel", Without: "only IPv4 clusters start", Try: ipv6},
 		{Name: "forwarding", Remedy: "Allow net.ipv4.ip_forward to be set: `sysctl -w net.ipv4.ip_forward=1`", Try: forwarding},
 		{Name: "shared mounts", Remedy: "Share them with `mount --make-rshared /`", Without: "volumes with mountPropagation, such as those of CSI drivers, do not work", Try: sharedRoot},
 		diskSpace(c),
-		{Name: "room for pods", Remedy: "Free some space", Without: "no pod runs, unless evictionHard lowers the threshold", Try: func() error { return roomForPods(c.DataDir) }},
+		{Name: "disk space for pods", Remedy: "Free some space", Without: "no pod runs, unless evictionHard lowers the threshold", Try: func() error { return roomForPods(c.DataDir) }},
 	}
 	if c.Node != nil {
 		checks = append(checks, Check{Name: "node", Without: "pods may fail", Try: c.Node})
@@ -55,8 +55,8 @@ func Checks(c Config) []Check {
 	if selinux.GetEnabled() {
 		checks = append(checks, Check{Name: "SELinux", Remedy: "Install container-selinux, or the policy of Debian 13 or later", Without: "SELinux does not confine containers", Try: containerPolicy})
 	}
-	if c.Programs != nil {
-		checks = append(checks, Check{Name: "programs", Remedy: "`proa kubectl` still works", Without: "pods can only run on an external container runtime", Try: c.Programs})
+	if c.Binaries != nil {
+		checks = append(checks, Check{Name: "runtime binaries", Remedy: "`proa kubectl` still works", Without: "pods can only run on an external container runtime", Try: c.Binaries})
 	}
 	if c.PodNetwork != nil {
 		checks = append(checks, Check{

@@ -33,7 +33,7 @@ func (a *Report) mistake(c *v1.Container, exit *v1.ContainerStateTerminated) str
 	case exit.ExitCode != 0:
 		return loggedMistake(a.Pod, c, strings.Join(log, "\n"))
 	case known && len(log) == 0 && len(c.Command)+len(c.Args) == 0 && runTime(exit) < Patience:
-		return "the container has no command, and the image's default exits at once: set one that stays in the foreground"
+		return "the container has no command, and the image's default exits immediately: set one that stays in the foreground"
 	}
 	return ""
 }
@@ -49,7 +49,7 @@ func startMistake(p *v1.Pod, c *v1.Container, message string) string {
 	command, denied := strings.Trim(m[1], `"`), m[2] == "permission denied"
 	switch volume, _ := volumeAt(p, c, command); {
 	case !denied && strings.Contains(command, " "):
-		return "the whole string is taken as the program's name: make each argument a list item of its own, or run it with sh -c"
+		return "the whole string is taken as the executable's name: make each argument a separate list item, or run it with sh -c"
 	case volume == nil:
 		return ""
 	case !denied:

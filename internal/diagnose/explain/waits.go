@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -62,7 +63,7 @@ func (a *Report) waiting(w control.Wait) Finding {
 	if why == "" {
 		what, why, _ = strings.Cut(w.For, ": ")
 	}
-	f := Finding{Subject: w.Subject, Reason: Waiting, Severity: Progress, What: "is waiting for " + what, Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
+	f := Finding{Subject: w.Subject, Reason: Waiting, Severity: Progress, What: describeWait(what), Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
 	for _, failed := range failedWaits {
 		if strings.HasPrefix(w.For, failed.prefix) {
 			f.Reason, f.Severity = failed.reason, Error
@@ -79,6 +80,19 @@ func (a *Report) waiting(w control.Wait) Finding {
 		f.Severity = After(Patience, w.Since, a.Now, Warning)
 	}
 	return f
+}
+
+// describeWait turns what a container is waiting for into the rest of a sentence that starts with the container's name.
+func describeWait(what string) string {
+	m := regexp.MustCompile(`^back-off (\S+ )?after (?:(\w+), )?exit code (-?\d+)$`).FindStringSubmatch(what)
+	if m == nil {
+		return "is waiting for " + what
+	}
+	delay, reason, exit := m[1], m[2], "exit code "+m[3]
+	if reason != "" {
+		exit += " (" + reason + ")"
+	}
+	return "terminated with " + exit + " and restarts after a " + delay + "back-off"
 }
 
 // status returns a container's status, which is empty if there is none.

@@ -1,7 +1,7 @@
 // Package why collects data from the API server, the scheduler and the nodes for `proa why` and `proa ui`. Packages
 // cause and explain derive the findings and render them.
 //
-//	question.go  resolves a command's arguments to objects
+//	query.go     resolves a command's arguments to objects
 //	catalog.go   API discovery and reads
 //	session.go   the loop that fetches the data that package cause requests
 //	pod.go       reports for current and recently deleted pods

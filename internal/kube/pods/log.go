@@ -8,6 +8,6 @@ import (
 
 // LogAttr returns the log attributes that identify a pod, in the kubelet's format: pod=namespace/name podUID=….
 func LogAttr(pod metav1.Object) slog.Attr {
-	// slog inlines the attributes of a group with an empty key.
+	// The group has no name, so slog writes its attributes at the top level.
 	return slog.Group("", "pod", pod.GetNamespace()+"/"+pod.GetName(), "podUID", pod.GetUID())
 }

@@ -56,7 +56,7 @@ func NewNode(t testing.TB, pods int) *Node {
 				return err
 			}
 		}
-		// The Service range routes to an empty bridge, which discards packets that were not DNATed.
+		// Route the Service CIDR to a bridge without ports, which discards packets that were not DNATed.
 		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "services", Flags: net.FlagUp}}); err != nil {
 			return err
 		}

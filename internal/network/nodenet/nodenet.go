@@ -43,7 +43,7 @@ type Config struct {
 	NodePorts     []uint16 // TCP ports of the API server and the kubelet, to open in host firewalls
 	ReservedPorts []uint16 // host TCP ports that no Service or pod may take over
 	// HostAddrs returns the current addresses of this host and of the control plane.
-	HostAddrs func(context.Context) podnet.MachineAddrs
+	HostAddrs func(context.Context) podnet.HostAddrs
 	SafeMode  *safemode.Guard
 	Log       *slog.Logger
 }
@@ -105,7 +105,7 @@ func (n *Network) Annotations(podRange podrange.Node) map[string]string {
 		maps.Copy(annotations, podRange.Annotation())
 	}
 	if own := n.cfg.HostAddrs(context.Background()).Own; own.IsValid() {
-		annotations[podnet.MachineAnnotation] = own.String()
+		annotations[podnet.HostAnnotation] = own.String()
 	}
 	return annotations
 }

@@ -33,7 +33,7 @@ type ServicesConfig struct {
 func (n *Network) StartServices(ctx context.Context, components *errgroup.Group, clients *kubeclient.Set, c ServicesConfig) (err error) {
 	n.proxy, err = proxy.New(proxy.Config{
 		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Pods: n.cfg.Cluster.Ranges.Pods(), Services: n.cfg.Cluster.Ranges.Services(),
-		ReservedPorts: n.cfg.ReservedPorts, APIServers: n.remoteAPIServers(ctx, c.ServerPort), Etcd: n.externalEtcd(ctx), HostAnnotation: podnet.MachineAnnotation,
+		ReservedPorts: n.cfg.ReservedPorts, APIServers: n.remoteAPIServers(ctx, c.ServerPort), Etcd: n.externalEtcd(ctx), HostAnnotation: podnet.HostAnnotation,
 		Localhost: c.Localhost, Filter: n.Filter, Informers: clients.Informers, Recorder: clients.Recorder("kube-proxy", n.cfg.Cluster.Node), Log: n.cfg.Log,
 	})
 	if err != nil {
@@ -81,7 +81,7 @@ func (n *Network) externalEtcd(ctx context.Context) []netip.AddrPort {
 
 func (n *Network) makePolicies(ctx context.Context, clients *kubeclient.Set, components *errgroup.Group) (err error) {
 	pods := informer.Pods(clients.Informers).Informer()
-	// Policies need all pods, but a worker node's shared informer has only its own.
+	// NetworkPolicies can select any pod in the cluster, but an agent's shared informer watches only local pods.
 	if n.cfg.Agent {
 		pods = policy.NewPodInformer(clients.Services)
 	}

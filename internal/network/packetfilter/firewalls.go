@@ -143,8 +143,8 @@ func (f *Filter) openFirewalls() error {
 	return err
 }
 
-// insertAcceptRules inserts the accept rules. It returns the tables that can drop packets but that only their owner may
-// modify.
+// insertAcceptRules inserts the accept rules. It skips and returns the filtering tables that another process has
+// locked with the nftables owner flag.
 func (f *Filter) insertAcceptRules() (owned tableSet, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -100,7 +100,7 @@ func (t *Tunnel) guard(peers []Peer) error {
 	var changes []*nft.Change
 	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
 		old := t.tables[f]
-		if _, own := t.ownIn(f); old == nil && !own && len(machinesIn(f, peers)) == 0 {
+		if _, own := t.ownIn(f); old == nil && !own && len(hostsIn(f, peers)) == 0 {
 			continue
 		}
 		now := t.table(f, peers, t.encrypts)

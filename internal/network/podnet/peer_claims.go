@@ -18,7 +18,7 @@ type claims struct {
 	self    string
 	own     []netip.Prefix // this node's pod ranges
 	cluster Ranges
-	addrs   MachineAddrs
+	addrs   HostAddrs
 	routed  map[string]Peer // the peers accepted by the previous validation
 }
 
@@ -83,7 +83,7 @@ func (c claims) usesIPv4(candidates []*v1.Node, claimed map[string]Peer) bool {
 }
 
 // peerOf converts a Node to a Peer. It returns an invalid Peer for the local node, and for a node that has no pod CIDR
-// or host address yet. A node without MachineAnnotation is assumed to run on the control plane's host.
+// or host address yet. A node without HostAnnotation is assumed to run on the control plane's host.
 func (c claims) peerOf(n *v1.Node) (Peer, error) {
 	if n.Name == c.self || len(n.Spec.PodCIDRs) == 0 {
 		return Peer{}, nil
@@ -96,10 +96,10 @@ func (c claims) peerOf(n *v1.Node) (Peer, error) {
 	if len(pods) > 1 {
 		p.SecondPods = pods[1]
 	}
-	if text := n.Annotations[MachineAnnotation]; text != "" {
+	if text := n.Annotations[HostAnnotation]; text != "" {
 		var ok bool
 		if p.Machine, ok = c.hostAddr(text); !ok {
-			return Peer{}, fmt.Errorf("annotation %s: %.64q is not a unicast address outside the cluster's ranges", MachineAnnotation, text)
+			return Peer{}, fmt.Errorf("annotation %s: %.64q is not a unicast address outside the cluster's ranges", HostAnnotation, text)
 		}
 	}
 	if key, err := wgtypes.ParseKey(n.Annotations[KeyAnnotation]); err == nil {

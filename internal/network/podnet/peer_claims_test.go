@@ -19,19 +19,19 @@ var testCluster = Ranges{
 
 // peersOf returns the accepted peers in the order of their pod ranges.
 func peersOf(nodes []*v1.Node, own []netip.Prefix, server netip.Addr) []Peer {
-	accepted, _ := claims{self: "self", own: own, cluster: testCluster, addrs: MachineAddrs{Server: server}}.peers(nodes)
+	accepted, _ := claims{self: "self", own: own, cluster: testCluster, addrs: HostAddrs{Server: server}}.peers(nodes)
 	return slices.SortedFunc(maps.Values(accepted), func(a, b Peer) int { return a.Pods.Compare(b.Pods) })
 }
 
 func TestAnOlderNodeCannotRedirectTheTrafficOfOthers(t *testing.T) {
 	node := func(name, pods, host string, created int64) *v1.Node {
 		return &v1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Unix(created, 0)), Annotations: map[string]string{MachineAnnotation: host}},
+			ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Unix(created, 0)), Annotations: map[string]string{HostAnnotation: host}},
 			Spec:       v1.NodeSpec{PodCIDRs: strings.Fields(pods)},
 		}
 	}
 	honest := node("honest", "10.42.2.0/24", "192.0.2.2", 2)
-	c := claims{self: "self", own: prefixes("10.42.1.0/24"), cluster: testCluster, addrs: MachineAddrs{Server: netip.MustParseAddr("192.0.2.1")}}
+	c := claims{self: "self", own: prefixes("10.42.1.0/24"), cluster: testCluster, addrs: HostAddrs{Server: netip.MustParseAddr("192.0.2.1")}}
 	c.routed, _ = c.peers([]*v1.Node{honest})
 	for name, claim := range map[string][2]string{
 		"the internet":             {"0.0.0.0/1", "192.0.2.9"},
@@ -65,7 +65,7 @@ func TestMultiHomedHostMaySendFromListedAddresses(t *testing.T) {
 		n.Annotations = map[string]string{SourcesAnnotation: ownSources([]Peer{a.peer}, b.peer.Machine) + ",10.42.0.7,127.0.0.1"}
 		return nil
 	})
-	b.peer.sources = claims{cluster: testCluster, addrs: MachineAddrs{Server: netip.MustParseAddr("192.0.2.99")}}.sourcesOf(n)
+	b.peer.sources = claims{cluster: testCluster, addrs: HostAddrs{Server: netip.MustParseAddr("192.0.2.99")}}.sourcesOf(n)
 	if got := fmt.Sprint(b.peer.senders()); got != "[192.0.2.2 192.0.2.99 192.0.2.22]" {
 		t.Errorf("senders %s", got)
 	}

@@ -11,7 +11,7 @@ import (
 
 // SourcesAnnotation is the Node annotation that lists additional source addresses of the host's tunnel packets,
 // separated by commas. A multi-homed host needs it because it uses a different source address on each network. The
-// host's main address is in MachineAnnotation and is not repeated here.
+// host's main address is in HostAnnotation and is not repeated here.
 const SourcesAnnotation = "proa.dev/tunnel-sources"
 
 const (
@@ -43,7 +43,7 @@ func (c claims) sourcesOf(n *v1.Node) (s sources) {
 	return s
 }
 
-// ownSources computes this host's SourcesAnnotation, excluding the address already published in MachineAnnotation.
+// ownSources computes this host's SourcesAnnotation, excluding the address already published in HostAnnotation.
 func ownSources(peers []Peer, own netip.Addr) string {
 	var texts []string
 	for _, p := range peers {

@@ -19,9 +19,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
-// MachineAnnotation is the Node annotation with the IP address of the node's host, as other hosts reach it. The address
+// HostAnnotation is the Node annotation with the IP address of the node's host, as other hosts reach it. The address
 // in the Node's status cannot be used for this, because it lies inside the node's pod CIDR.
-const MachineAnnotation = "proa.dev/machine-address"
+const HostAnnotation = "proa.dev/machine-address"
 
 // KeyAnnotation is the Node annotation with the public key that other nodes use to encrypt traffic to its pods.
 const KeyAnnotation = nodemeta.WireGuardKey
@@ -40,8 +40,8 @@ const addressPeriod = 10 * time.Second
 // pause is about ten times as long as the sync. Without it, thousands of joining nodes would keep a CPU busy.
 const restForEach = 50 * time.Microsecond
 
-// MachineAddrs are the addresses at which hosts reach each other. An unknown address is the zero value.
-type MachineAddrs struct {
+// HostAddrs are the addresses at which hosts reach each other. An unknown address is the zero value.
+type HostAddrs struct {
 	Own    netip.Addr // address of this host
 	Server netip.Addr // address of the control plane, if it runs on another host
 }
@@ -62,7 +62,7 @@ type PeersConfig struct {
 	// Grow is called when this node's pod CIDR has been enlarged, keeping the same base address.
 	Grow     func(podCIDRs []netip.Prefix) error
 	Remote   bool // the control plane is on another host
-	Addrs    func(context.Context) MachineAddrs
+	Addrs    func(context.Context) HostAddrs
 	Announce func(annotation, value string) // publishes an annotation on this node's Node
 	Log      *slog.Logger
 }
@@ -92,7 +92,7 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 			// Most updates are node heartbeats; ignore those.
 			before, now := old.(*v1.Node), current.(*v1.Node)
 			differs := func(annotation string) bool { return before.Annotations[annotation] != now.Annotations[annotation] }
-			if !slices.Equal(before.Spec.PodCIDRs, now.Spec.PodCIDRs) || differs(MachineAnnotation) || differs(KeyAnnotation) || differs(SourcesAnnotation) {
+			if !slices.Equal(before.Spec.PodCIDRs, now.Spec.PodCIDRs) || differs(HostAnnotation) || differs(KeyAnnotation) || differs(SourcesAnnotation) {
 				notify(now)
 			}
 		},
@@ -205,22 +205,22 @@ func (p *Peers) announceKey() (waiting bool) {
 	return e.Waiting
 }
 
-// refresh returns the current addresses, and updates MachineAnnotation if this host's address has changed. While the
+// refresh returns the current addresses, and updates HostAnnotation if this host's address has changed. While the
 // host is offline, it returns the old addresses.
-func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
+func (p *Peers) refresh(ctx context.Context, old HostAddrs) HostAddrs {
 	now := p.Addrs(ctx)
 	if !now.Own.IsValid() || p.Remote && !now.Server.IsValid() {
 		return old
 	}
 	if now.Own != old.Own {
 		p.Log.Info("The host's address has changed", "old", old.Own, "new", now.Own)
-		p.Announce(MachineAnnotation, now.Own.String())
+		p.Announce(HostAnnotation, now.Own.String())
 	}
 	return now
 }
 
 // accept returns the nodes that pass validation as peers, and logs each rejected node once.
-func (p *Peers) accept(nodes []*v1.Node, addrs MachineAddrs) []Peer {
+func (p *Peers) accept(nodes []*v1.Node, addrs HostAddrs) []Peer {
 	accepted, rejected := claims{self: p.Node, own: p.PodCIDRs, cluster: *p.ranges.Load(), addrs: addrs, routed: p.routed}.peers(nodes)
 	for name, err := range rejected {
 		if p.rejected[name] == nil {

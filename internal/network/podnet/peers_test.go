@@ -17,7 +17,7 @@ func TestTunnelPeersOfNodes(t *testing.T) {
 	node := func(name, pods, machine string, age int64) *v1.Node {
 		n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Unix(1000-age, 0))}, Spec: v1.NodeSpec{PodCIDRs: strings.Fields(pods)}}
 		if machine != "" {
-			n.Annotations = map[string]string{MachineAnnotation: machine}
+			n.Annotations = map[string]string{HostAnnotation: machine}
 		}
 		return n
 	}

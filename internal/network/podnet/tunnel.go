@@ -199,7 +199,7 @@ func (t *Tunnel) apply(peers []Peer) error {
 	return errors.Join(t.deleteStale(link, peers), t.add(link, peers))
 }
 
-func machinesIn(f *nft.Family, peers []Peer) (addrs []netip.Addr) {
+func hostsIn(f *nft.Family, peers []Peer) (addrs []netip.Addr) {
 	for _, p := range peers {
 		if f.Has(p.Machine) {
 			addrs = append(addrs, p.Machine)
@@ -217,7 +217,7 @@ func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 			LinkAttrs: netlink.LinkAttrs{Name: t.name, MTU: mtu, HardwareAddr: hardwareAddr(t.own[0])},
 			VxlanId:   int(t.vni), Port: tunnelPort, Learning: false,
 		}
-		if len(machinesIn(nft.IPv4, peers)) == 0 { // a VXLAN link has a single underlay IP family
+		if len(hostsIn(nft.IPv4, peers)) == 0 { // a VXLAN link has a single underlay IP family
 			wanted.SrcAddr = net.IPv6unspecified
 		}
 		err = netlink.LinkAdd(wanted)

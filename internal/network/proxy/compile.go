@@ -49,11 +49,11 @@ type Action struct {
 // Fallback specifies how packets without an endpoint are handled.
 type Fallback string
 
-// Values of Action.Fallback. Refuse rejects the packet and Drop discards it. Pass does neither, and is used when
+// Values of Action.Fallback. Reject rejects the packet and Drop discards it. Pass does neither, and is used when
 // endpoints are available.
 const (
 	Pass   Fallback = ""
-	Refuse Fallback = "refuse"
+	Reject Fallback = "refuse"
 	Drop   Fallback = "drop"
 )
 
@@ -251,7 +251,7 @@ func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
 func withFallback(f Action, exist bool) Action {
 	switch {
 	case !exist:
-		return Action{Fallback: Refuse}
+		return Action{Fallback: Reject}
 	case f.Pool == "":
 		f.Fallback = Drop
 	}

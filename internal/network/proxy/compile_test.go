@@ -87,7 +87,7 @@ func describeRules(r Rules) string {
 		case LoadBalancerPort:
 			line = "  the node's own addresses, " + line[2:]
 		}
-		if f.Fallback == Refuse {
+		if f.Fallback == Reject {
 			line += "refused"
 		} else {
 			line += pool(f.Pool)

@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// deleteStaleFlows deletes the UDP conntrack entries of changed frontends that no longer point to a current endpoint.
+// deleteStaleFlows deletes UDP conntrack entries that point to a removed endpoint. It checks only changed frontends.
 // After a failure, the next call retries.
 func (m *model) deleteStaleFlows() error {
 	if len(m.changedUDP) == 0 {

@@ -47,7 +47,7 @@ func (a Action) traffic() nft.VerdictTarget {
 
 func (a Action) fallback() nft.VerdictTarget {
 	switch a.Fallback {
-	case Refuse:
+	case Reject:
 		return nft.Goto(rejectChain)
 	case Drop:
 		return nft.Drop

@@ -26,13 +26,13 @@ func Check(n Node, pod *v1.Pod) *podlife.Admission {
 	if n.ShuttingDown {
 		return &podlife.Admission{Reason: shutdown.RejectedReason, Message: shutdown.RejectedMessage}
 	}
-	if message := n.Sysctls.Refuse(pod); message != "" {
+	if message := n.Sysctls.RejectionReason(pod); message != "" {
 		return &podlife.Admission{Reason: sysctl.Reason, Message: message}
 	}
-	if message := apparmor.Refuse(n.AppArmor, pod); message != "" {
+	if message := apparmor.RejectionReason(n.AppArmor, pod); message != "" {
 		return &podlife.Admission{Reason: apparmor.Reason, Message: message}
 	}
-	if message := evict.Refuse(n.Pressure, pod); message != "" {
+	if message := evict.RejectionReason(n.Pressure, pod); message != "" {
 		return &podlife.Admission{Reason: evict.Reason, Message: message}
 	}
 	return nil

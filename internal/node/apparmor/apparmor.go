@@ -13,9 +13,9 @@ import (
 // Reason is the status reason of a rejected pod.
 const Reason = "AppArmor"
 
-// Refuse returns why the pod cannot run on this host, or "" if it can. The enabled parameter specifies whether the host
+// RejectionReason returns why the pod cannot run on this host, or "" if it can. The enabled parameter specifies whether the host
 // supports AppArmor. A profile that is not loaded is detected only when the container is created.
-func Refuse(enabled bool, pod *v1.Pod) string {
+func RejectionReason(enabled bool, pod *v1.Pod) string {
 	if enabled || !requiresAppArmor(pod) {
 		return ""
 	}

@@ -37,10 +37,10 @@ func TestRefuse(t *testing.T) {
 	} {
 		pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c"}}}}
 		c.change(pod)
-		if got := Refuse(false, pod); (got != "") != c.rejected {
+		if got := RejectionReason(false, pod); (got != "") != c.rejected {
 			t.Errorf("%s: %q", name, got)
 		}
-		if got := Refuse(true, pod); got != "" {
+		if got := RejectionReason(true, pod); got != "" {
 			t.Errorf("%s, on a host with AppArmor: %q", name, got)
 		}
 	}
@@ -51,7 +51,7 @@ func TestOneConfinedAnnotationRejectsThePod(t *testing.T) {
 	pod := &v1.Pod{}
 	pod.Annotations = map[string]string{prefix + "a": "unconfined", prefix + "b": "runtime/default", prefix + "c": "unconfined"}
 	for range 100 { // map order is random
-		if Refuse(false, pod) == "" {
+		if RejectionReason(false, pod) == "" {
 			t.Fatal("the pod was admitted")
 		}
 	}

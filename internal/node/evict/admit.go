@@ -15,9 +15,9 @@ import (
 // Reason is the status reason of evicted and rejected pods.
 const Reason = "Evicted"
 
-// Refuse returns why a node under pressure does not admit a pod, or "" if it does. Under memory pressure alone, it
+// RejectionReason returns why a node under pressure does not admit a pod, or "" if it does. Under memory pressure alone, it
 // admits pods that are not BestEffort or that tolerate the memory-pressure taint.
-func Refuse(pressure map[v1.NodeConditionType]bool, pod *v1.Pod) string {
+func RejectionReason(pressure map[v1.NodeConditionType]bool, pod *v1.Pod) string {
 	var conditions []v1.NodeConditionType
 	for c, on := range pressure {
 		if on {

@@ -2,6 +2,7 @@ package podlife
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sort"
@@ -356,11 +357,12 @@ func (w *world) crash(loseMemory bool) {
 	if loseMemory {
 		w.memory = Memory{}
 	} else {
-		b, err := w.memory.Encode()
+		b, err := json.Marshal(w.memory)
 		if err != nil {
 			panic(err)
 		}
-		if w.memory, err = DecodeMemory(b); err != nil {
+		w.memory = Memory{}
+		if err := json.Unmarshal(b, &w.memory); err != nil {
 			panic(err)
 		}
 	}

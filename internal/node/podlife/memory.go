@@ -1,8 +1,6 @@
 package podlife
 
 import (
-	"encoding/json"
-	"fmt"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -267,22 +265,4 @@ func clonePtr[T any](p *T) *T {
 	}
 	v := *p
 	return &v
-}
-
-// Encode serializes the pod state as JSON, the format in which it is saved to disk.
-func (m Memory) Encode() ([]byte, error) {
-	b, err := json.Marshal(m)
-	if err != nil {
-		return nil, fmt.Errorf("encode pod memory: %w", err)
-	}
-	return b, nil
-}
-
-// DecodeMemory reads what Encode has written.
-func DecodeMemory(b []byte) (Memory, error) {
-	var m Memory
-	if err := json.Unmarshal(b, &m); err != nil {
-		return Memory{}, fmt.Errorf("decode pod memory: %w", err)
-	}
-	return m, nil
 }

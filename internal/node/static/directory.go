@@ -80,7 +80,7 @@ func (f *directory) watch(watcher *fsnotify.Watcher) {
 	}
 }
 
-// settle debounces file events: it returns once no event has arrived for settleTime, or returns false if ctx is canceled.
+// settle debounces file events: it returns true once no event has arrived for settleTime, or false if ctx is canceled.
 // Removals are not debounced: as in the kubelet, the manifest's pods stop even if the file reappears immediately.
 func (f *directory) settle(ctx context.Context, watcher *fsnotify.Watcher, event fsnotify.Event, set func([]*v1.Pod)) bool {
 	for {

@@ -8,6 +8,8 @@
 //	pressure.go  pressure stall information
 //	diskio.go    I/O counters of the node's disk
 //	disk.go      disk usage of a directory tree
+//	claims.go    usage of PersistentVolumeClaims
+//	cadvisor.go  the runtime's container metrics
 //	summary.go   PURE: Host, the runtime's stats, pods → Summary
 //	provider.go  the I/O loop: reads it all, and remembers the last sample for rates
 //	metrics.go   PURE: Summary → /metrics/resource and /metrics/cadvisor

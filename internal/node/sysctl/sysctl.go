@@ -58,8 +58,8 @@ func New(unsafe []string) (Allowed, field.ErrorList) {
 	return out, errs
 }
 
-// Refuse returns why the pod may not set one of its sysctls, or "" if it may set them all.
-func (a Allowed) Refuse(pod *v1.Pod) string {
+// RejectionReason returns why the pod may not set one of its sysctls, or "" if it may set them all.
+func (a Allowed) RejectionReason(pod *v1.Pod) string {
 	if pod.Spec.SecurityContext == nil {
 		return ""
 	}

@@ -25,11 +25,11 @@ func TestRefuse(t *testing.T) {
 		"the host's IPC":          {sysctl: "kernel.shm_rmid_forced", spec: v1.PodSpec{HostIPC: true}, want: `forbidden sysctl: "kernel.shm_rmid_forced" not allowed with host ipc enabled`},
 	} {
 		tc.spec.SecurityContext = &v1.PodSecurityContext{Sysctls: []v1.Sysctl{{Name: tc.sysctl, Value: "1"}}}
-		if got := allowed.Refuse(&v1.Pod{Spec: tc.spec}); got != tc.want {
+		if got := allowed.RejectionReason(&v1.Pod{Spec: tc.spec}); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
-	if got := allowed.Refuse(&v1.Pod{}); got != "" {
+	if got := allowed.RejectionReason(&v1.Pod{}); got != "" {
 		t.Errorf("a pod that wants nothing: %q", got)
 	}
 }

@@ -7,13 +7,15 @@
 //	manager.go      Manager: Setup, TearDown and the refreshing of contents; one lock per pod
 //	types.go        volumeType, and the two lists of the types that there are; each type has a file of its own:
 //	                emptydir.go, hostpath.go, image.go, local.go, nfs.go, csi.go, contents.go (contents from the API)
+//	setup.go        sets up all of a pod's volumes; nested.go creates mount points inside read-only ones
+//	expand.go       expansion of volumes in use
 //	claim.go        from a claim to its PersistentVolume
-//	ownership.go    fsGroup
+//	ownership.go    fsGroup; annotations.go adds a PersistentVolume's group
 //
 //	inputs.go       reads all that a pod's contents are made of
 //	refs.go         PURE: which objects a pod needs
 //	objects.go      one watch for each object in use
-//	token.go        service account tokens and their rotation
+//	token.go        service account tokens and their rotation, with token_renewal.go
 //	certificate.go  pods' own certificates, from the request to the renewal
 //	payload.go, downward.go, trustbundle.go  PURE: objects → files (Payload)
 //	atomic.go       writes a Payload so that readers see the old files or the new ones (the ..data symbolic link)

@@ -105,11 +105,11 @@ func (t *tracker) current() Progress {
 	return t.progress
 }
 
-func (t *tracker) change(tell bool, fn func(*Progress)) {
+func (t *tracker) change(notify bool, fn func(*Progress)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	fn(&t.progress)
-	if tell || time.Since(t.reported) >= progressInterval {
+	if notify || time.Since(t.reported) >= progressInterval {
 		t.reported = time.Now()
 		t.report(t.progress)
 	}

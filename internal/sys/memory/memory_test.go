@@ -155,7 +155,7 @@ func programResident(t *testing.T) (kib int) {
 	return kib
 }
 
-func TestReleaseProgram(t *testing.T) {
+func TestReleaseBinaryPages(t *testing.T) {
 	before := programResident(t)
 	if err := ReleaseBinary(); err != nil {
 		t.Fatal(err)

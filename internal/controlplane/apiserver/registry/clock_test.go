@@ -20,7 +20,7 @@ func TestAlign(t *testing.T) {
 }
 
 // Regardless of its phase and jitter, a timer fires together with the others, and never again immediately.
-func TestTimersMeet(t *testing.T) {
+func TestTimersAreAligned(t *testing.T) {
 	for phase := time.Duration(0); phase < step; phase += 7 * time.Millisecond {
 		for d := step; d <= step+step/4; d += 10 * time.Millisecond {
 			if wait := align(phase, d); (phase+wait)%step != 0 || wait <= 0 || wait > d {

@@ -117,7 +117,7 @@ func makeRoutes(v endpoints.APIGroupVersion, e endpoint) (*selector, error) {
 	return newSelector(container.RegisteredWebServices()), nil
 }
 
-// resourceWithoutVerbs is the subset of a parent resource's storage that InstallREST needs to create subresource
+// resourceWithoutVerbs has only those methods of a parent resource that InstallREST needs to create subresource
 // routes.
 type resourceWithoutVerbs interface {
 	rest.Storage

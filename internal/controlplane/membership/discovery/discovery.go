@@ -89,7 +89,7 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 func ServerAddrs(nodes []*v1.Node, port string) (addrs []string) {
 	for _, n := range nodes {
 		_, isServer := n.Labels[ControlPlaneRole]
-		if hostAddr := n.Annotations[podnet.MachineAnnotation]; isServer && hostAddr != "" {
+		if hostAddr := n.Annotations[podnet.HostAnnotation]; isServer && hostAddr != "" {
 			addrs = append(addrs, net.JoinHostPort(hostAddr, port))
 		}
 	}
@@ -106,10 +106,10 @@ func LocalAddress(ctx context.Context, self string, registry *servers.Registry, 
 			continue
 		}
 		n, err := informer.Nodes(shared).Lister().Get(other.Node)
-		if err != nil || n.Annotations[podnet.MachineAnnotation] == "" {
+		if err != nil || n.Annotations[podnet.HostAnnotation] == "" {
 			continue
 		}
-		if _, own, err := join.Addresses(ctx, "https://"+net.JoinHostPort(n.Annotations[podnet.MachineAnnotation], "443")); err == nil {
+		if _, own, err := join.Addresses(ctx, "https://"+net.JoinHostPort(n.Annotations[podnet.HostAnnotation], "443")); err == nil {
 			return own
 		}
 	}

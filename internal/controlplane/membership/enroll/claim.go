@@ -123,7 +123,7 @@ func (c claim) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	addr, err := netip.ParseAddr(node.Annotations[podnet.MachineAnnotation])
+	addr, err := netip.ParseAddr(node.Annotations[podnet.HostAnnotation])
 	// Compare the Node's address with this host's interfaces, not with --node-ip: a copy of the data directory on
 	// another host has the same saved flag.
 	if err != nil || hostaddr.IsLocal(addr) || isSilent(node) {

@@ -21,7 +21,7 @@ var ranges = podnet.Ranges{Cluster: netip.MustParsePrefix("10.42.0.0/16")}
 
 func node(name, addr, podCIDR string) *v1.Node {
 	return &v1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{podnet.MachineAnnotation: addr}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{podnet.HostAnnotation: addr}},
 		Spec:       v1.NodeSpec{PodCIDRs: []string{podCIDR}},
 	}
 }

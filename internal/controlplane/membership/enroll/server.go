@@ -209,7 +209,7 @@ func (a Applicant) registerServer(ctx context.Context, api kubernetes.Interface,
 	if err := announceHost(ctx, api, a.Cluster.Node, local); err != nil {
 		return nil, err
 	}
-	if n, err := api.CoreV1().Nodes().Get(ctx, first, metav1.GetOptions{}); err == nil && n.Annotations[podnet.MachineAnnotation] == "" {
+	if n, err := api.CoreV1().Nodes().Get(ctx, first, metav1.GetOptions{}); err == nil && n.Annotations[podnet.HostAnnotation] == "" {
 		if err := announceHost(ctx, api, first, remote); err != nil {
 			return nil, err
 		}
@@ -218,7 +218,7 @@ func (a Applicant) registerServer(ctx context.Context, api kubernetes.Interface,
 }
 
 func announceHost(ctx context.Context, api kubernetes.Interface, node string, addr netip.Addr) error {
-	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, podnet.MachineAnnotation, addr)
+	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, podnet.HostAnnotation, addr)
 	_, err := api.CoreV1().Nodes().Patch(ctx, node, types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{})
 	return err
 }

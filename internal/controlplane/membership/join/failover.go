@@ -127,7 +127,7 @@ func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(co
 	}
 }
 
-// ready returns an error unless /readyz succeeds on the server of config.
+// ready returns an error unless /readyz succeeds on the server that config points to.
 func ready(ctx context.Context, config *rest.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()

@@ -73,7 +73,7 @@ func openLatestIncarnation(path string) *latestIncarnation {
 }
 
 // admit returns an error if the response comes from a server whose data predates the latest etcd restore or recovery
-// that this node has seen. If the response shows a later one, admit records it.
+// that this node has seen. If the response shows a more recent restore or recovery, admit records it.
 func (l *latestIncarnation) admit(resp *http.Response) error {
 	n, known := incarnationOf(resp)
 	l.mu.Lock()

@@ -20,12 +20,12 @@ const zoneSeparator = "__"
 // inZone reports whether a node matches the zone and region labels of all bound volumes. A node without such labels
 // matches every volume.
 func (c *claims) inZone(node *v1.Node) bool {
-	says := false
+	labelled := false
 	for label := range zoneLabels {
 		_, has := node.Labels[label]
-		says = says || has
+		labelled = labelled || has
 	}
-	if !says {
+	if !labelled {
 		return true
 	}
 	for _, b := range c.bound {
@@ -44,8 +44,8 @@ func (c *claims) inZone(node *v1.Node) bool {
 
 func matchesZone(want string, node *v1.Node, names ...string) bool {
 	for _, name := range names {
-		have, says := node.Labels[name]
-		if !says {
+		have, labelled := node.Labels[name]
+		if !labelled {
 			continue
 		}
 		for zone := range strings.SplitSeq(want, zoneSeparator) {

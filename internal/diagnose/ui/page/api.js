@@ -1,6 +1,6 @@
 // Requests to the cluster, through proa.
 
-export class Refused extends Error {
+export class APIError extends Error {
   constructor(code, status) {
     super(status.message || `HTTP status ${code}`);
     this.code = code;
@@ -28,7 +28,7 @@ export async function request(path, options) {
   try {
     status = JSON.parse(body);
   } catch { /* it is text already */ }
-  throw new Refused(response.status, status);
+  throw new APIError(response.status, status);
 }
 
 export const json = async (path, options) => (await request(path, options)).json();

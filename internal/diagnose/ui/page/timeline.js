@@ -61,7 +61,7 @@ export class Timeline {
     this.picture.addEventListener('keydown', (e) => this.key(e));
     this.picture.addEventListener('wheel', (e) => this.wheel(e), { passive: false });
     this.picture.addEventListener('pointerdown', (e) => this.drag(e));
-    this.picture.addEventListener('pointermove', (e) => this.tell(e));
+    this.picture.addEventListener('pointermove', (e) => this.showTooltip(e));
     this.resized = new ResizeObserver(() => this.draw());
     this.resized.observe(this.element);
   }
@@ -191,7 +191,7 @@ export class Timeline {
     for (const end of ['pointerup', 'pointercancel']) this.picture.addEventListener(end, () => this.picture.removeEventListener('pointermove', moved), { once: true });
   }
 
-  tell(e) {
+  showTooltip(e) {
     const s = e.target.span;
     text(this.readout, s ? `${s.lane || 'pod'} ${words(s)} · ${clock(s.from)} · ${s.lasts ? 'for ' : ''}${duration(s.to - s.from)}` : '');
   }

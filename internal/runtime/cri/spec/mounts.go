@@ -96,8 +96,7 @@ func kernelMounts(in *Input) []specs.Mount {
 	return mounts
 }
 
-// ttyGroup is the GID of the tty group on nearly every distribution. It owns the container's terminals, so that users
-// can write to them.
+// ttyGroup is the GID of the tty group on nearly every distribution. The container's terminals belong to that group.
 const ttyGroup = 5
 
 func mapped(mappings []specs.LinuxIDMapping, id uint32) bool {

@@ -9,7 +9,7 @@ import (
 )
 
 // DefaultMaskedPaths and DefaultReadonlyPaths apply only if the container has no security context. A security context
-// with empty lists does not get these defaults, because the CRI cannot distinguish empty from unset.
+// with empty lists does not get these defaults, because empty lists are how a CRI client requests an unmasked /proc.
 var (
 	DefaultMaskedPaths = []string{
 		"/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list",

@@ -57,7 +57,7 @@ type scratch struct {
 	lock *os.File
 }
 
-// lockScratch locks a directory, or returns filelock.ErrLocked.
+// lockScratch locks a scratch directory. It returns filelock.ErrLocked if the directory is in use.
 func lockScratch(dir string) (scratch, error) {
 	f, err := os.Open(dir)
 	if err != nil {

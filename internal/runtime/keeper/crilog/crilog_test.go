@@ -223,7 +223,7 @@ func TestClientThatPausesLosesNothing(t *testing.T) {
 	tee.Add(w)
 	go func() {
 		for range 12 {
-			tee.Write(chunk)
+			tee.write(chunk, nil)
 		}
 		tee.Close()
 	}()
@@ -237,7 +237,7 @@ func TestFinishDoesNotWaitForAStalledClient(t *testing.T) {
 	p, tee, _, w := startCopier(t, filepath.Join(t.TempDir(), "0.log"))
 	r, clientEnd := pipe(t)
 	tee.Add(clientEnd)
-	tee.Write(make([]byte, clientBuffer))
+	tee.write(make([]byte, clientBuffer), nil)
 	if _, err := w.WriteString("end"); err != nil {
 		t.Fatal(err)
 	}
@@ -275,13 +275,13 @@ func TestFirstClientGetsInitialOutput(t *testing.T) {
 				tee.SkipBeginning()
 			}
 			for _, chunk := range c.before {
-				tee.Write([]byte(chunk))
+				tee.write([]byte(chunk), nil)
 			}
 			one, oneEnd := pipe(t)
 			other, otherEnd := pipe(t)
 			tee.Add(oneEnd)
 			tee.Add(otherEnd)
-			tee.Write([]byte("now"))
+			tee.write([]byte("now"), nil)
 			tee.Close()
 			for who, want := range map[*os.File]string{one: c.one, other: c.other} {
 				if got, err := io.ReadAll(who); err != nil || string(got) != want {
@@ -294,7 +294,7 @@ func TestFirstClientGetsInitialOutput(t *testing.T) {
 
 func TestClientAttachedAfterCloseGetsInitialOutput(t *testing.T) {
 	tee := &Tee{}
-	tee.Write([]byte("hi"))
+	tee.write([]byte("hi"), nil)
 	tee.Close()
 	r, w := pipe(t)
 	tee.Add(w)

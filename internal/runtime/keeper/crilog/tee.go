@@ -77,10 +77,7 @@ func (t *Tee) Add(pipe *os.File) (remove func()) {
 	}
 }
 
-// Write sends a copy of the chunk to every client.
-func (t *Tee) Write(chunk []byte) { t.write(chunk, nil) }
-
-// write is like Write, but does not wait for slow clients after stopping is closed.
+// write sends a copy of the chunk to every client. It does not wait for slow clients after stopping is closed.
 func (t *Tee) write(chunk []byte, stopping <-chan struct{}) {
 	t.mu.Lock()
 	t.saveBeginningLocked(chunk)

@@ -59,8 +59,8 @@ type Program struct {
 	content []byte
 }
 
-// OpenProgram opens the pause binary.
-func OpenProgram(path string) (*Program, error) {
+// OpenBinary opens the pause binary.
+func OpenBinary(path string) (*Program, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("pause binary: %w", err)

@@ -125,7 +125,7 @@ func New(cfg Config) (*Server, error) {
 	if s.cgroups, err = cgroup.Detect(); err != nil {
 		return nil, err
 	}
-	if s.pause, err = sandbox.OpenProgram(cfg.Pause); err != nil {
+	if s.pause, err = sandbox.OpenBinary(cfg.Pause); err != nil {
 		return nil, err
 	}
 	if err := s.takeLock(); err != nil {

@@ -78,7 +78,7 @@ func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[dige
 }
 
 // permanent returns the tagged manifests, which are exempt from garbage collection. The Tilt development tool creates a
-// new tag for every build, so only its newest tag counts.
+// new tag for every build, so older Tilt tags are not exempt.
 func (r repository) permanent() (all []digest.Digest) {
 	var newest Manifest
 	for tag, d := range r.Tags {

@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// Question specifies the objects to diagnose.
-type Question struct {
+// Query specifies the objects to diagnose.
+type Query struct {
 	// Args is empty, POD, NAMESPACE/POD, KIND, KIND/NAME, or KIND and NAME.
 	Args []string
 	// Namespace is "" if the user gave none. Named objects are then looked up in "default", and queries without a name
@@ -29,14 +29,14 @@ type Question struct {
 	Fallback string
 }
 
-// Answer is the result of Ask. Pods is set for a question about one pod, and Diagnosis for any other question.
-type Answer struct {
+// Result is the result of Ask. Pods is set for a question about one pod, and Diagnosis for any other question.
+type Result struct {
 	Pods      []*explain.Report
 	Diagnosis *explain.Diagnosis
 }
 
 // MarshalJSON encodes the field that is set.
-func (a Answer) MarshalJSON() ([]byte, error) {
+func (a Result) MarshalJSON() ([]byte, error) {
 	if a.Diagnosis != nil {
 		return json.Marshal(a.Diagnosis)
 	}
@@ -45,10 +45,10 @@ func (a Answer) MarshalJSON() ([]byte, error) {
 
 // Ask diagnoses the objects that q refers to. If a single argument matches both an existing pod and a kind, the pod
 // wins.
-func Ask(ctx context.Context, cluster *connect.Cluster, q Question) (Answer, error) {
+func Ask(ctx context.Context, cluster *connect.Cluster, q Query) (Result, error) {
 	kind, name, err := splitArgs(q.Args)
 	if err != nil {
-		return Answer{}, err
+		return Result{}, err
 	}
 	namespace := cmp.Or(q.Namespace, metav1.NamespaceDefault)
 	if len(q.Args) == 1 && mayBePod(ctx, cluster, namespace, q.Args[0]) {
@@ -59,9 +59,9 @@ func Ask(ctx context.Context, cluster *connect.Cluster, q Question) (Answer, err
 	}
 	s, err := newSession(ctx, cluster)
 	if err != nil {
-		return Answer{}, err
+		return Result{}, err
 	}
-	var a Answer
+	var a Result
 	r := s.catalog.find(kind)
 	if r != nil && name != "" {
 		if a.Diagnosis, err = s.object(ctx, r, namespace, name); !apierrors.IsNotFound(err) {
@@ -85,9 +85,9 @@ func Ask(ctx context.Context, cluster *connect.Cluster, q Question) (Answer, err
 	return a, err
 }
 
-func askPod(ctx context.Context, cluster *connect.Cluster, namespace, arg string) (Answer, error) {
+func askPod(ctx context.Context, cluster *connect.Cluster, namespace, arg string) (Result, error) {
 	reports, err := Pod(ctx, cluster, namespace, arg)
-	return Answer{Pods: reports}, err
+	return Result{Pods: reports}, err
 }
 
 // mayBePod reports whether arg should be treated as a pod name: either the pod exists, or the API server is unavailable
@@ -124,7 +124,7 @@ func (s *session) object(ctx context.Context, r *metav1.APIResource, namespace, 
 }
 
 // survey diagnoses all objects of resource r, or of all resources if r is nil.
-func (s *session) survey(ctx context.Context, q Question, r *metav1.APIResource) (*explain.Diagnosis, error) {
+func (s *session) survey(ctx context.Context, q Query, r *metav1.APIResource) (*explain.Diagnosis, error) {
 	var only *cause.Kind
 	if r != nil {
 		only = new(kindOf(r))

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// TestStock compares our rules with the responses of the upstream v1.37.2 API server
+// TestMatchesUpstream compares our rules with the responses of the upstream v1.37.2 API server
 // to the same objects, byte for byte: errors, warnings, defaults, columns, rows.
 //
 // A file of testdata is a valid object and cases: "== name [op]", a YAML patch of
@@ -25,7 +25,7 @@ import (
 // "---", and the answer. The responses were recorded from upstream strategies and
 // printers, not written by hand. Ops: create, default, prepare and updated (the
 // object that the server makes of it), row, columns, update, and each subresource.
-func TestStock(t *testing.T) {
+func TestMatchesUpstream(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no cases: %v", err)

@@ -24,7 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// TestStock compares our rules with the responses of the upstream v1.37.2 API server
+// TestMatchesUpstream compares our rules with the responses of the upstream v1.37.2 API server
 // to the same objects, byte for byte: errors, warnings, defaults, rows.
 //
 // testdata/*.txt is cases: "== name [op] [kind]", a YAML patch of a small valid
@@ -32,7 +32,7 @@ import (
 // answer. The responses were recorded from upstream strategies, not written by hand.
 // Ops: create (errors and warnings), prepare and default (the object), row, and
 // each way of updating.
-func TestStock(t *testing.T) {
+func TestMatchesUpstream(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no cases: %v", err)
