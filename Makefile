@@ -89,7 +89,7 @@ machine-test-release: release
 	go run ./test/machine -proa dist/proa_*_amd64.deb -image dist/proa-image.tar -part '^(start|pods|upgrade|reboot|purge|image)$$'
 
 # PART is a regular expression of the parts to run; KEEP=1 leaves the machine running.
-machine-test: build ## try proa on a stock Debian in QEMU; SUITE=bookworm|trixie|bullseye|selinux PART=… KEEP=1 PROA=file
+machine-test: build ## test proa on unmodified Debian in QEMU; SUITE=bookworm|trixie|bullseye|selinux PART=… KEEP=1 PROA=file
 	@hack/setup.sh test
 	go run ./test/machine $(if $(SUITE),-suite $(SUITE)) $(if $(PROA),-proa $(PROA)) -part '$(PART)' $(if $(KEEP),-keep)
 
