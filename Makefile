@@ -24,7 +24,7 @@ ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 SHELL     := /bin/bash -o pipefail
 
 .DEFAULT_GOAL := help
-.PHONY: verify machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release
+.PHONY: verify simulation machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release
 .PHONY: help setup build up down test machine-test torture unit lint fix bench critest conformance compare kubectl-tests generate release clean
 
 help: ## list the targets
@@ -63,15 +63,19 @@ down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
 # -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
+# test/e2e takes longest and often waits, so it starts first and the other packages run alongside it.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
-	PROA_SIM_SEEDS=10000 go test -vet=off -timeout 50m ./...
+	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m ./test/e2e ./...
 	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release install-test tutorial-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
+SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release install-test tutorial-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
+
+simulation:
+	PROA_SIM_SEEDS=10000 go test -vet=off -count=1 -timeout 30m ./internal/node -run TestSimulation
 
 machine-test-trixie:
 	$(MAKE) machine-test SUITE=trixie PART='^(firewalls|start|pods|reboot)$$$$'
@@ -93,9 +97,9 @@ machine-test: build ## test proa on unmodified Debian in QEMU; SUITE=bookworm|tr
 	@hack/setup.sh test
 	go run ./test/machine $(if $(SUITE),-suite $(SUITE)) $(if $(PROA),-proa $(PROA)) -part '$(PART)' $(if $(KEEP),-keep)
 
-torture: build ## kill processes, corrupt files, fill disks and upgrade (takes minutes); PROA_TORTURE_SEED=n repeats a run
-	PROA_TORTURE=1 go test -count=1 -timeout 60m -v ./test/torture $(if $(PART),-run '$(PART)')
-	$(if $(PART),,PROA_TORTURE=1 go test -count=1 -timeout 60m -v ./test/e2e -run TestServersCutOffAndPaused)
+torture: build ## kill processes, corrupt files, fill disks and upgrade (takes hours); PROA_TORTURE_SEED=n repeats a run
+	PROA_TORTURE=1 go test -vet=off -count=1 -timeout 5h -v ./test/torture $(if $(PART),-run '$(PART)')
+	$(if $(PART),,PROA_TORTURE=1 go test -vet=off -count=1 -timeout 60m -v ./test/e2e -run 'TestServersCutOffAndPaused|TestKeyRotation')
 
 unit: ## run the tests that need no cluster
 	go test $$(go list ./... | grep -v /test/)

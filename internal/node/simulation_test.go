@@ -35,7 +35,7 @@ import (
 // runs only the one with that seed. CI runs ciSeeds, which must reach every crash point.
 const (
 	simSeeds = 500
-	ciSeeds  = 10_000
+	ciSeeds  = 2_000
 )
 
 // TestSimulation runs a node through random events, with a fake runtime and API server and a

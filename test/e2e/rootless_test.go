@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/test/cluster"
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 )
 
@@ -124,12 +124,11 @@ spec:
 // TestRootlessUser covers a new user's first session in rootless mode.
 func TestRootlessUser(t *testing.T) {
 	u := newOrdinaryUser(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := cluster.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	port := ports[0]
 	archive, err := os.Create(filepath.Join(u.home, "busybox.tar"))
 	if err != nil {
 		t.Fatal(err)
@@ -146,7 +145,8 @@ func TestRootlessUser(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	u.expect("busybox:1", "proa image import busybox.tar") // before there is a cluster
+	// Import before the cluster exists. It must be named, because other tests may have ephemeral clusters running.
+	u.expect("busybox:1", "proa image import --cluster default busybox.tar")
 	u.expect("is Ready", fmt.Sprintf("proa up --registry=15123 --api-port %d", port))
 	if t.Failed() {
 		t.Fatal(u.run("tail -n 20 .local/share/proa/log/*.log"))
