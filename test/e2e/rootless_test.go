@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
-	"github.com/proa-project/proa/test/cluster"
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
+	"github.com/proa-project/proa/test/cluster"
 )
 
 // ordinaryUser is an unprivileged user on this host, with a home directory and delegated cgroups.
