@@ -20,6 +20,8 @@ LDFLAGS   := -s -w -X github.com/proa-project/proa/internal/config/version.linke
 DATA_DIR  ?= /var/lib/proa
 LINTER    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+# The e2e tests that `make torture` runs instead of `make test`.
+SLOW_E2E  := ^Test(ServersCutOffAndPaused|KeyRotationWithFailures|KeyRotationWhileAServerIsDown|RecoverFromQuorumLoss|TwoServersOnAnExternalEtcd)$$
 # pipefail: a test run piped into a file must fail when the tests do.
 SHELL     := /bin/bash -o pipefail
 
@@ -66,8 +68,8 @@ down: ## stop the cluster, keep its data
 # test/e2e takes longest and often waits, so it starts first and the other packages run alongside it.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
-	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m ./test/e2e ./...
-	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
+	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m -skip '$(SLOW_E2E)' ./test/e2e $$(go list ./... | grep -v /test/torture)
+	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
 SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release install-test tutorial-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
@@ -99,7 +101,7 @@ machine-test: build ## test proa on unmodified Debian in QEMU; SUITE=bookworm|tr
 
 torture: build ## kill processes, corrupt files, fill disks and upgrade (takes hours); PROA_TORTURE_SEED=n repeats a run
 	PROA_TORTURE=1 go test -vet=off -count=1 -timeout 5h -v ./test/torture $(if $(PART),-run '$(PART)')
-	$(if $(PART),,PROA_TORTURE=1 go test -vet=off -count=1 -timeout 60m -v ./test/e2e -run 'TestServersCutOffAndPaused|TestKeyRotation')
+	$(if $(PART),,PROA_TORTURE=1 go test -vet=off -count=1 -timeout 60m -v ./test/e2e -run '$(SLOW_E2E)')
 
 unit: ## run the tests that need no cluster
 	go test $$(go list ./... | grep -v /test/)

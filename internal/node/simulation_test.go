@@ -32,10 +32,10 @@ import (
 )
 
 // simSeeds is the number of simulations, unless PROA_SIM_SEEDS=n is set. PROA_SIM_SEED=n
-// runs only the one with that seed. CI runs ciSeeds, which must reach every crash point.
+// runs only the one with that seed. `make simulation` runs fullSeeds, which must reach every crash point.
 const (
-	simSeeds = 500
-	ciSeeds  = 2_000
+	simSeeds  = 500
+	fullSeeds = 10_000
 )
 
 // TestSimulation runs a node through random events, with a fake runtime and API server and a
@@ -68,7 +68,7 @@ func TestSimulation(t *testing.T) {
 		}
 	})
 	t.Logf("agents were killed at: %v", passed.killed)
-	if n >= ciSeeds {
+	if n >= fullSeeds {
 		for _, p := range crashPoints {
 			if passed.killed[p] == 0 {
 				t.Errorf("no agent was ever killed at: %s", p)

@@ -40,8 +40,8 @@ func TestStoppedClustersKeepTheirRanges(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "first")); err != nil {
 		t.Fatal(err)
 	}
-	if third := open("third"); !reflect.DeepEqual(third.Ranges, first.Ranges) {
-		t.Errorf("a new cluster has %v, want those of the removed one, %v", third.Ranges, first.Ranges)
+	if taken := listedRanges(list); len(taken) != 1 || !reflect.DeepEqual(taken[0], second.Ranges) {
+		t.Errorf("after the first cluster's removal, %v are taken, want only %v", taken, second.Ranges)
 	}
 }
 

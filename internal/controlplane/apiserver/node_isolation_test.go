@@ -74,7 +74,7 @@ func TestNodeWritesOnlyItsOwnLocalVolumes(t *testing.T) {
 	admin.do("PATCH", claimsPath+"/c", `{spec: {volumeName: `+name+`}}`)
 	admin.do("PATCH", path+"/status", `{status: {phase: Bound}}`)
 	node.expect("PUT", path, `{spec: {capacity: {storage: 2Gi}}}`, "")
-	node.expect("PUT", path, `{spec: {claimRef: {name: another}}}`, "can only update the capacity")
+	node.expect("PUT", path, `{spec: {claimRef: {name: another}}}`, "can only update a volume's capacity")
 	node.expect("PUT", path, `{metadata: {resourceVersion: "1"}, status: {phase: Pending}}`, "the object has been modified")
 	other.expect("PUT", path, `{spec: {capacity: {storage: 2Gi}}}`, "cannot update")
 	node.expect("PUT", claimsPath+"/c/status", `{status: {capacity: {storage: 2Gi}}}`, "")

@@ -32,14 +32,14 @@ func TestAddedRangeIsRoutedAndSurvivesPodCIDRGrowth(t *testing.T) {
 	filter := &recordingFilter{c.Filter, nft.NewTable(tableID(nft.IPv4, c.ClusterID))}
 	c.Filter = filter
 	n := start(t, c)
-	added := netip.MustParsePrefix("198.19.64.0/20")
+	added := netip.MustParsePrefix("198.19.192.0/20")
 	if err := n.AddRanges([]netip.Prefix{added}); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Grow([]netip.Prefix{netip.PrefixFrom(c.Subnets[0].Pods.Addr(), 23)}); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"ip daddr != 198.19.64.0/20 masquerade", "ip saddr != 198.19.64.0/20 drop", "ip daddr 198.19.64.0/20 "} {
+	for _, want := range []string{"ip daddr != 198.19.192.0/20 masquerade", "ip saddr != 198.19.192.0/20 drop", "ip daddr 198.19.192.0/20 "} {
 		if !strings.Contains(filter.table.String(), want) {
 			t.Errorf("no rule has %q:\n%s", want, filter.table.String())
 		}
@@ -50,7 +50,7 @@ func TestAddedRangeIsRoutedAndSurvivesPodCIDRGrowth(t *testing.T) {
 	if err := CheckRoutes(c.ClusterID, added); err != nil {
 		t.Errorf("the cluster's own route is in the way: %v", err)
 	}
-	if CheckRoutes("00000000", netip.MustParsePrefix("198.19.65.0/24")) == nil {
+	if CheckRoutes("00000000", netip.MustParsePrefix("198.19.193.0/24")) == nil {
 		t.Error("another cluster may use the range too")
 	}
 }

@@ -204,12 +204,12 @@ func TestRequiredEncryptionNeverFallsBackToPlaintext(t *testing.T) {
 func TestAHostPortCannotTakeAReservedPort(t *testing.T) {
 	c := testConfig(t)
 	old := start(t, c)
-	port := HostPort{Protocol: "tcp", HostPort: 36443, ContainerPort: 80}
+	port := HostPort{Protocol: "tcp", HostPort: 26443, ContainerPort: 80}
 	attach(t, old, "old", netnstest.New(t, "old"), port)
-	c.ReservedPorts, c.Filter = []uint16{36443}, configFor(t, testCluster).Filter
+	c.ReservedPorts, c.Filter = []uint16{26443}, configFor(t, testCluster).Filter
 	n := start(t, c)
-	greeter(t, "/proc/self/ns/net", "127.0.0.1:36443")
-	if _, err := greet("127.0.0.1:36443"); err != nil {
+	greeter(t, "/proc/self/ns/net", "127.0.0.1:26443")
+	if _, err := greet("127.0.0.1:26443"); err != nil {
 		t.Errorf("a pod from before the reservation keeps the port: %v", err)
 	}
 	if _, err := n.Attach(t.Context(), "new", netnstest.New(t, "new"), []HostPort{port}); err == nil || !strings.Contains(err.Error(), "reserved") || slices.Contains(n.Sandboxes(), "new") {

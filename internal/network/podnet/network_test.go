@@ -23,12 +23,15 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
+// otherTests is left to the clusters of concurrent tests, whose ranges have no route while they restart.
+var otherTests = Ranges{Cluster: netip.MustParsePrefix("10.0.0.0/9")}
+
 func testConfig(t *testing.T) Config {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Fatal("this test makes network namespaces: run it as root")
 	}
-	ranges, err := ChooseRanges(Ranges{})
+	ranges, err := ChooseRanges(Ranges{}, otherTests)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,27 +183,27 @@ func TestPodsAndNodeReachEachOtherByTheirOwnAddresses(t *testing.T) {
 func TestHostPorts(t *testing.T) {
 	n := start(t, testConfig(t))
 	nsA, nsB := netnstest.New(t, "a"), netnstest.New(t, "b")
-	a := attach(t, n, "a", nsA, HostPort{Protocol: "tcp", HostPort: 38080, ContainerPort: 80},
-		HostPort{Protocol: "tcp", HostIP: netip.MustParseAddr("127.0.0.1"), HostPort: 38081, ContainerPort: 80})
+	a := attach(t, n, "a", nsA, HostPort{Protocol: "tcp", HostPort: 28080, ContainerPort: 80},
+		HostPort{Protocol: "tcp", HostIP: netip.MustParseAddr("127.0.0.1"), HostPort: 28081, ContainerPort: 80})
 	attach(t, n, "b", nsB)
 	greeter(t, nsA, ":80")
-	for _, addr := range []string{"127.0.0.1:38080", "127.0.0.1:38081", n.NodeAddrs()[0].String() + ":38080"} {
+	for _, addr := range []string{"127.0.0.1:28080", "127.0.0.1:28081", n.NodeAddrs()[0].String() + ":28080"} {
 		if _, err := greet(addr); err != nil {
 			t.Errorf("from the node, %s: %v", addr, err)
 		}
 	}
 	node := n.NodeAddrs()[0].String()
-	greetFrom(t, nsB, node+":38080")
-	if got := greetFrom(t, nsA, node+":38080"); got == a.String() {
+	greetFrom(t, nsB, node+":28080")
+	if got := greetFrom(t, nsA, node+":28080"); got == a.String() {
 		t.Errorf("a pod reaches itself with its own source %s; the answer can't come back that way", got)
 	}
-	if _, err := greet(node + ":38081"); err == nil {
+	if _, err := greet(node + ":28081"); err == nil {
 		t.Error("a port of 127.0.0.1 alone answers on another address")
 	}
 	if err := n.Detach(context.Background(), "a"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := greet("127.0.0.1:38080"); err == nil {
+	if _, err := greet("127.0.0.1:28080"); err == nil {
 		t.Error("the host port answers after Detach")
 	}
 }
@@ -209,8 +212,8 @@ func TestHostPorts(t *testing.T) {
 // the old one's network goes last.
 func TestUDPHostPortFollowsItsPod(t *testing.T) {
 	n := start(t, testConfig(t))
-	port := HostPort{Protocol: "udp", HostPort: 38083, ContainerPort: 53}
-	client, err := net.Dial("udp4", "127.0.0.1:38083")
+	port := HostPort{Protocol: "udp", HostPort: 28083, ContainerPort: 53}
+	client, err := net.Dial("udp4", "127.0.0.1:28083")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -309,7 +312,7 @@ func TestAttachTwiceAndRestart(t *testing.T) {
 	c := testConfig(t)
 	n := start(t, c)
 	ns := netnstest.New(t, "a")
-	first := attach(t, n, "a", ns, HostPort{Protocol: "tcp", HostPort: 38082, ContainerPort: 80})
+	first := attach(t, n, "a", ns, HostPort{Protocol: "tcp", HostPort: 28082, ContainerPort: 80})
 	if again := attach(t, n, "a", ns); again != first {
 		t.Errorf("second attach gives %s, the first gave %s", again, first)
 	}
@@ -321,7 +324,7 @@ func TestAttachTwiceAndRestart(t *testing.T) {
 	if again := attach(t, restarted, "a", ns); again != first {
 		t.Errorf("after a restart attach gives %s, want %s", again, first)
 	}
-	if _, err := greet("127.0.0.1:38082"); err != nil {
+	if _, err := greet("127.0.0.1:28082"); err != nil {
 		t.Errorf("host port after a restart: %v", err)
 	}
 	if other := attach(t, restarted, "b", netnstest.New(t, "b")); other == first {
@@ -445,7 +448,7 @@ func TestRemoveDeletesTheLinkOfALingeringNamespace(t *testing.T) {
 }
 
 func BenchmarkAttach(b *testing.B) {
-	ranges, err := ChooseRanges(Ranges{})
+	ranges, err := ChooseRanges(Ranges{}, otherTests)
 	if err != nil {
 		b.Fatal(err)
 	}
