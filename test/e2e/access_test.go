@@ -242,7 +242,7 @@ func TestKeyRotationWithFailures(t *testing.T) {
 
 	proaOn(t, agent, "down")
 	beginRotation()
-	s.contains(proaOn(t, s.cluster, "keys", "retire", "--force"), "cut off", "node second")
+	s.contains(proaOn(t, s.cluster, "keys", "retire", "--force"), "can no longer authenticate", "node second")
 	s.reconnect()
 	if err := agent.Up(t.Context()); err == nil || !strings.Contains(err.Error(), "kubectl delete node second") {
 		t.Fatalf("an agent that is cut off starts with: %v", err)

@@ -324,3 +324,26 @@ func TestServiceAccountTokensAndProjectedVolumes(t *testing.T) {
 		}
 	}
 }
+
+func TestReadOnlySysCoversHostCgroups(t *testing.T) {
+	t.Parallel()
+	s := begin(t)
+	s.apply(`
+apiVersion: v1
+kind: Pod
+metadata: {name: sys, namespace: NAMESPACE}
+spec:
+  restartPolicy: Never
+  volumes: [{name: sys, hostPath: {path: /sys}}]
+  containers:
+  - {name: c, image: "busybox:1.28", command: [grep, " /sys/", /proc/mounts], volumeMounts: [{name: sys, mountPath: /sys, readOnly: true}]}
+`)
+	s.ended("sys")
+	mounts := s.kubectl("logs", "sys")
+	s.contains(mounts, " /sys/fs/cgroup ")
+	for line := range strings.Lines(mounts) {
+		if strings.Contains(line, " /sys/fs/cgroup") && strings.Contains(line, " rw,") {
+			t.Errorf("writable: %s", line)
+		}
+	}
+}
