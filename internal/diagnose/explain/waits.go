@@ -3,6 +3,7 @@ package explain
 import (
 	"regexp"
 	"strings"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -82,9 +83,14 @@ func (a *Report) waiting(w control.Wait) Finding {
 	return f
 }
 
+// backOffWait captures the delay, reason and exit code of a restart back-off. It is compiled on first use.
+var backOffWait = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^back-off (\S+ )?after (?:(\w+), )?exit code (-?\d+)$`)
+})
+
 // describeWait turns what a container is waiting for into the rest of a sentence that starts with the container's name.
 func describeWait(what string) string {
-	m := regexp.MustCompile(`^back-off (\S+ )?after (?:(\w+), )?exit code (-?\d+)$`).FindStringSubmatch(what)
+	m := backOffWait().FindStringSubmatch(what)
 	if m == nil {
 		return "is waiting for " + what
 	}
