@@ -217,8 +217,8 @@
 - reason: The container's own cgroups are not mounted if a volume at /sys would hide them, and readOnly is recursive there.
   pod: ^host-sys$
   key: '^main: mount /sys/'
-  upstream: '^\w+ r[ow],nosuid,nodev,noexec,[^;]*;|\br[ow]\b'
-  proa: '\br[ow]\b'
+  upstream: '^\w+ r[ow],nosuid,nodev,noexec,[^;]*;| r[ow],'
+  proa: ' ro,'
 - reason: A critical pod that cannot fit has the same reason as other pods.
   pod: ^critical-pod-cannot-fit$
   key: 'status\.reason$'
