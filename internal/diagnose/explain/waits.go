@@ -1,9 +1,7 @@
 package explain
 
 import (
-	"regexp"
 	"strings"
-	"sync"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -83,22 +81,19 @@ func (a *Report) waiting(w control.Wait) Finding {
 	return f
 }
 
-// backOffWait captures the delay, reason and exit code of a restart back-off. It is compiled on first use.
-var backOffWait = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^back-off (\S+ )?after (?:(\w+), )?exit code (-?\d+)$`)
-})
-
 // describeWait turns what a container is waiting for into the rest of a sentence that starts with the container's name.
+// A restart back-off has the form "back-off [DELAY ]after [REASON, ]exit code N".
 func describeWait(what string) string {
-	m := backOffWait().FindStringSubmatch(what)
-	if m == nil {
+	rest, backOff := strings.CutPrefix(what, "back-off ")
+	delay, rest, _ := strings.Cut(rest, "after ")
+	reason, code, exited := strings.Cut(rest, "exit code ")
+	if !backOff || !exited {
 		return "is waiting for " + what
 	}
-	delay, reason, exit := m[1], m[2], "exit code "+m[3]
 	if reason != "" {
-		exit += " (" + reason + ")"
+		code += " (" + strings.TrimSuffix(reason, ", ") + ")"
 	}
-	return "terminated with " + exit + " and restarts after a " + delay + "back-off"
+	return "terminated with exit code " + code + " and restarts after a " + delay + "back-off"
 }
 
 // status returns a container's status, which is empty if there is none.
