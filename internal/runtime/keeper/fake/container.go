@@ -159,6 +159,18 @@ func (k *Keeper) reap(c *container, p *process) {
 	k.emitLocked(keeper.Event{ContainerID: c.status.ID, Type: keeper.EventExited, At: k.now()})
 }
 
+// awaitExits waits until reap has published the exit of each container.
+func awaitExits(ctx context.Context, containers []*container) error {
+	for _, c := range containers {
+		select {
+		case <-c.ended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
 // Run creates and starts a container.
 func (k *Keeper) Run(ctx context.Context, c keeper.Container) (keeper.ContainerStatus, error) {
 	if _, err := k.Create(ctx, c); err != nil {
@@ -213,20 +225,17 @@ func (k *Keeper) Remove(ctx context.Context, id string) error {
 		return err
 	}
 	c := k.containers[id]
-	var procs []*process
+	var killed []*container
 	if c != nil && c.proc != nil {
 		c.proc.kill(syscall.SIGKILL)
-		procs = append(procs, c.proc)
+		killed = append(killed, c)
 	}
 	k.mu.Unlock()
 	if c == nil {
 		return nil
 	}
-	if err := waitAll(ctx, procs); err != nil {
+	if err := awaitExits(ctx, killed); err != nil {
 		return err
-	}
-	if len(procs) > 0 {
-		<-c.ended // the process has exited, so reap finishes promptly
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

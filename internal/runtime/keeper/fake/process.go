@@ -70,17 +70,6 @@ func (p *process) kill(sig syscall.Signal) {
 	}
 }
 
-func waitAll(ctx context.Context, procs []*process) error {
-	for _, p := range procs {
-		select {
-		case <-p.done:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
 func defaultPrograms() map[string]Program {
 	return map[string]Program{
 		"true":  func(context.Context, Process) int { return 0 },

@@ -54,13 +54,13 @@ func (k *Keeper) StopSandbox(ctx context.Context, id string) error {
 	if err := k.begin(ctx, "StopSandbox"); err != nil {
 		return err
 	}
-	var procs []*process
+	var killed []*container
 	for _, c := range k.containers {
 		switch {
 		case c.status.SandboxID != id:
 		case c.proc != nil:
 			c.proc.kill(syscall.SIGKILL)
-			procs = append(procs, c.proc)
+			killed = append(killed, c)
 		case c.status.State == keeper.Created:
 			k.killUnstartedLocked(c)
 		}
@@ -69,7 +69,7 @@ func (k *Keeper) StopSandbox(ctx context.Context, id string) error {
 		k.endSandboxLocked(s)
 	}
 	k.mu.Unlock()
-	return waitAll(ctx, procs)
+	return awaitExits(ctx, killed)
 }
 
 func (k *Keeper) endSandboxLocked(s *sandbox) {

@@ -304,8 +304,9 @@ func stopSandboxKills(t *testing.T, x Target) {
 	must[keeper.ContainerStatus](t)(x.Keeper.Create(ctx, created))
 	must[keeper.ContainerStatus](t)(x.Keeper.Create(ctx, broken))
 	check(t, x.Keeper.StopSandbox(ctx, sb.ID))
-	st := must[keeper.ContainerStatus](t)(x.Keeper.Wait(ctx, r.ID))
-	if st.ExitCode != 137 {
+	// The CRI service relies on the exit being recorded by the time StopSandbox returns.
+	st := must[keeper.ContainerStatus](t)(x.Keeper.Container(ctx, r.ID))
+	if st.State != keeper.Exited || st.ExitCode != 137 {
 		t.Fatalf("%+v", st)
 	}
 	// Start was never called for these containers, so both must be reported as killed, without a StartError.
