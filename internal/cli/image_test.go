@@ -113,7 +113,7 @@ func TestListingImagesCreatesNoCluster(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(l.Data); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the data folder is there: %v", err)
+		t.Errorf("the data directory exists: %v", err)
 	}
 }
 

@@ -35,13 +35,13 @@ func TestPurgeListsAffectedVolumes(t *testing.T) {
 		t.Errorf("purge: %s", purge.String())
 	}
 	for _, c := range []struct {
-		settings, answer string
-		proceeds         bool
+		settings, input string
+		proceeds        bool
 	}{{`{"node": "n"}`, "", true}, {`{"node": "n", "server": "s"}`, "\n", false}, {`{"node": "n", "server": "s"}`, "y\n", true}} {
 		if err := os.WriteFile(l.Cluster(), []byte(c.settings), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := confirmPurge(t.Context(), strings.NewReader(c.answer), &purge, l); (err == nil) != c.proceeds {
+		if err := confirmPurge(t.Context(), strings.NewReader(c.input), &purge, l); (err == nil) != c.proceeds {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

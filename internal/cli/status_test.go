@@ -37,17 +37,17 @@ func TestStatusShowsOnlyPresentComponents(t *testing.T) {
 
 func TestTwoServersAreWarnedAbout(t *testing.T) {
 	for _, c := range []struct {
-		servers []string
-		quorum  int
-		says    string
+		servers  []string
+		quorum   int
+		wantText string
 	}{
 		{[]string{"a"}, 1, ""},
 		{[]string{"a", "b"}, 2, "a, b; " + twoServers},
 		{[]string{"a", "b"}, 1, "a, b"}, // their etcd is outside
 		{[]string{"a", "b", "c"}, 2, "a, b, c"},
 	} {
-		if got := serversText(control.Status{Servers: c.servers, Quorum: c.quorum}); got != c.says {
-			t.Errorf("%v: %q, want %q", c.servers, got, c.says)
+		if got := serversText(control.Status{Servers: c.servers, Quorum: c.quorum}); got != c.wantText {
+			t.Errorf("%v: %q, want %q", c.servers, got, c.wantText)
 		}
 	}
 }

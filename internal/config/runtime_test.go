@@ -26,22 +26,22 @@ func TestPluginSettings(t *testing.T) {
 		flags, before CNI
 		runtime       string
 		want          CNI
-		says          string
+		wantErr       string
 	}{
 		"nothing":            {},
-		"a folder":           {flags: CNI{ConfDir: "/conf"}, want: CNI{ConfDir: "/conf", PluginDirs: pluginDirs}},
+		"a directory":        {flags: CNI{ConfDir: "/conf"}, want: CNI{ConfDir: "/conf", PluginDirs: pluginDirs}},
 		"as before":          {before: used, want: used},
 		"other plugins":      {flags: CNI{PluginDirs: []string{"/b"}}, before: used, want: CNI{ConfDir: used.ConfDir, PluginDirs: []string{"/b"}}},
 		"back":               {flags: CNI{ConfDir: builtIn}, before: used},
-		"plugins alone":      {flags: CNI{PluginDirs: []string{"/b"}}, says: "needs --cni-conf-dir"},
-		"a relative path":    {flags: CNI{ConfDir: "net.d"}, says: `not "net.d"`},
-		"with containerd":    {flags: CNI{ConfDir: "/conf"}, runtime: "unix:///c.sock", says: "using its own configuration"},
+		"plugins alone":      {flags: CNI{PluginDirs: []string{"/b"}}, wantErr: "needs --cni-conf-dir"},
+		"a relative path":    {flags: CNI{ConfDir: "net.d"}, wantErr: `not "net.d"`},
+		"with containerd":    {flags: CNI{ConfDir: "/conf"}, runtime: "unix:///c.sock", wantErr: "using its own configuration"},
 		"then on containerd": {before: used, runtime: "unix:///c.sock"},
 	} {
 		got, err := ResolveCNI(c.flags, c.before, c.runtime)
-		if c.says != "" {
-			if err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%s: got %v, want %q", name, err, c.says)
+		if c.wantErr != "" {
+			if err == nil || !strings.Contains(err.Error(), c.wantErr) {
+				t.Errorf("%s: got %v, want %q", name, err, c.wantErr)
 			}
 		} else if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %+v, %v, want %+v", name, got, err, c.want)

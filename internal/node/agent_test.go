@@ -151,7 +151,7 @@ func TestPrivateImages(t *testing.T) {
 		f.create(p)
 	}
 	rejected := func(name, reason string) {
-		f.eventually(name+" is refused", func() bool { w := firstWaiting(f.get(name)); return w != nil && w.Reason == reason })
+		f.eventually(name+" is rejected", func() bool { w := firstWaiting(f.get(name)); return w != nil && w.Reason == reason })
 	}
 	f.start()
 	create("first", v1.PullIfNotPresent, "right")
@@ -210,7 +210,7 @@ func TestPodSucceeds(t *testing.T) {
 	f.eventually("Succeeded", func() bool { p := f.get("job"); return p != nil && p.Status.Phase == v1.PodSucceeded })
 	f.eventually("volumes and cgroup released", func() bool { return len(f.volumes.list()) == 0 && len(f.cgroups.list()) == 0 })
 	if len(f.containers()) != 1 {
-		t.Errorf("the ended container's record is gone")
+		t.Errorf("the exited container's record is gone")
 	}
 	f.delete("job", 0)
 	f.eventually("gone", func() bool { return f.get("job") == nil && f.nothingLeft() })
@@ -229,7 +229,7 @@ func TestRejectsPodThatDoesNotFit(t *testing.T) {
 }
 
 // TestForcedDeletionFreesResources checks that the requests of a pod that was deleted by force are
-// free at once: the scheduler counts them as free, though the containers still have their grace
+// free immediately: the scheduler counts them as free, though the containers still have their grace
 // period.
 func TestForcedDeletionFreesResources(t *testing.T) {
 	f := newFixture(t)
@@ -303,8 +303,8 @@ func TestReadsNodeBeforeRejectingPod(t *testing.T) {
 	f.eventually("Running", func() bool { return f.get("choosy").Status.Phase == v1.PodRunning })
 }
 
-// TestPodsSurviveAgentRestart checks that containers go on while the agent is down, that the exit
-// code of one that ended meanwhile is reported, and that a pod that was deleted meanwhile is ended.
+// TestPodsSurviveAgentRestart checks that containers keep running while the agent is down, that the exit
+// code of one that exited meanwhile is reported, and that a pod that was deleted meanwhile is terminated.
 func TestPodsSurviveAgentRestart(t *testing.T) {
 	f := newFixture(t)
 	f.start()
@@ -327,7 +327,7 @@ func TestPodsSurviveAgentRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.start()
-	if _, known := f.agent.Pod(t.Context(), "default", "stays"); !known { // kubectl exec at once
+	if _, known := f.agent.Pod(t.Context(), "default", "stays"); !known { // kubectl exec immediately
 		t.Error("the started agent does not know a pod that runs")
 	}
 	f.eventually("the exit code", func() bool {
@@ -352,7 +352,7 @@ func TestPodsSurviveAgentRestart(t *testing.T) {
 	}
 }
 
-// TestOrphans checks that pods in the runtime that are in no source are ended.
+// TestOrphans checks that pods in the runtime that are in no source are terminated.
 func TestOrphans(t *testing.T) {
 	f := newFixture(t)
 	sandbox := &runtimeapi.PodSandboxConfig{

@@ -181,7 +181,7 @@ func (f *fixture) ready(name string) bool {
 
 func (f *fixture) containers() []*runtimeapi.Container {
 	var err error
-	for range 5 { // a test may have told the runtime to fail
+	for range 5 { // a test may have configured the runtime to fail
 		var resp *runtimeapi.ListContainersResponse
 		if resp, err = f.runtime.ListContainers(context.Background(), &runtimeapi.ListContainersRequest{}); err == nil {
 			return resp.Containers

@@ -19,7 +19,7 @@ import (
 )
 
 // TestUnresponsiveRuntimeMakesNodeNotReady: the socket of an external container runtime accepts
-// connections, and nobody ever answers.
+// connections, and no response ever arrives.
 func TestUnresponsiveRuntimeMakesNodeNotReady(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "cri.sock")
 	listener, err := net.Listen("unix", socket)
@@ -64,5 +64,5 @@ func TestUnresponsiveRuntimeMakesNodeNotReady(t *testing.T) {
 			return
 		}
 	}
-	t.Error("the node says nothing of being ready")
+	t.Error("the node reports no Ready condition")
 }

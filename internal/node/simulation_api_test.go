@@ -144,7 +144,7 @@ func (a *simAPI) patch(x clienttesting.PatchActionImpl) (runtime.Object, error) 
 	}
 	a.check(old, &pod)
 	if equality.Semantic.DeepEqual(old.Status, pod.Status) {
-		a.fault("patch of %s changes nothing: %s", x.Name, x.Patch)
+		a.recordViolation("patch of %s changes nothing: %s", x.Name, x.Patch)
 	}
 	return a.put(watch.Modified, &pod), nil
 }
@@ -276,20 +276,20 @@ func clearField(s *v1.PodStatus, name string) {
 func (a *simAPI) check(old, pod *v1.Pod) {
 	was, now := old.Status, pod.Status
 	if (was.Phase == v1.PodSucceeded || was.Phase == v1.PodFailed) && now.Phase != was.Phase {
-		a.fault("%s: phase %s became %s", pod.Name, was.Phase, now.Phase)
+		a.recordViolation("%s: phase %s became %s", pod.Name, was.Phase, now.Phase)
 	}
 	for _, c := range now.ContainerStatuses {
 		for _, o := range was.ContainerStatuses {
 			if o.Name == c.Name && c.RestartCount < o.RestartCount {
-				a.fault("%s: restarts of %s went from %d to %d", pod.Name, c.Name, o.RestartCount, c.RestartCount)
+				a.recordViolation("%s: restarts of %s went from %d to %d", pod.Name, c.Name, o.RestartCount, c.RestartCount)
 			}
 		}
 		if c.Ready && c.State.Running == nil {
-			a.fault("%s: %s is ready and does not run", pod.Name, c.Name)
+			a.recordViolation("%s: %s is ready and does not run", pod.Name, c.Name)
 		}
 	}
 	if pod.DeletionTimestamp == nil && was.ObservedGeneration > now.ObservedGeneration {
-		a.fault("%s: observed generation went from %d to %d", pod.Name, was.ObservedGeneration, now.ObservedGeneration)
+		a.recordViolation("%s: observed generation went from %d to %d", pod.Name, was.ObservedGeneration, now.ObservedGeneration)
 	}
 }
 
@@ -304,10 +304,10 @@ func (a *simAPI) finish(x clienttesting.DeleteActionImpl) error {
 		return apierrors.NewConflict(resource, x.Name, nil)
 	}
 	if pod.DeletionTimestamp == nil {
-		a.fault("%s was deleted by the agent, unasked", x.Name)
+		a.recordViolation("%s was deleted by the agent, unasked", x.Name)
 	}
 	if pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed {
-		a.fault("%s was deleted as %s", x.Name, pod.Status.Phase)
+		a.recordViolation("%s was deleted as %s", x.Name, pod.Status.Phase)
 	}
 	if len(pod.Finalizers) > 0 {
 		held := *pod

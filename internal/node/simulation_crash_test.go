@@ -47,7 +47,7 @@ func (l *life) arm(point string, n int) {
 }
 
 // point passes a crash point. If the agent is killed there, the call returns only after the agent's
-// context has ended.
+// context is cancelled.
 func (l *life) point(name string) error {
 	l.mu.Lock()
 	if now := time.Now(); now.Equal(l.moment) {

@@ -29,7 +29,7 @@ type truth struct {
 	broken  []string
 	log     []string
 	began   time.Time
-	codes   func() map[string]int32 // exit codes of all containers that have ended
+	codes   func() map[string]int32 // exit codes of all containers that have exited
 }
 
 type run struct {
@@ -45,7 +45,7 @@ func newTruth(codes func() map[string]int32) *truth {
 	return &truth{codes: codes, made: map[string]run{}, ended: map[string]string{}, changes: map[string]int{}, began: time.Now()}
 }
 
-func (t *truth) say(format string, args ...any) {
+func (t *truth) logf(format string, args ...any) {
 	t.log = append(t.log, fmt.Sprintf("%7.1fs ", time.Since(t.began).Seconds())+fmt.Sprintf(format, args...))
 }
 
@@ -102,10 +102,10 @@ func (w watched) CreateContainer(ctx context.Context, r *runtimeapi.CreateContai
 	defer t.mu.Unlock()
 	labels := r.Config.Labels
 	if err != nil {
-		t.say("create %s/%s #%d: %v", labels["io.kubernetes.pod.name"], r.Config.Metadata.Name, r.Config.Metadata.Attempt, err)
+		t.logf("create %s/%s #%d: %v", labels["io.kubernetes.pod.name"], r.Config.Metadata.Name, r.Config.Metadata.Attempt, err)
 		return resp, err
 	}
-	t.say("create %s/%s #%d", labels["io.kubernetes.pod.name"], r.Config.Metadata.Name, r.Config.Metadata.Attempt)
+	t.logf("create %s/%s #%d", labels["io.kubernetes.pod.name"], r.Config.Metadata.Name, r.Config.Metadata.Attempt)
 	t.made[resp.ContainerId] = run{
 		uid: labels["io.kubernetes.pod.uid"], pod: labels["io.kubernetes.pod.name"], name: r.Config.Metadata.Name,
 		sandbox: r.PodSandboxId, attempt: r.Config.Metadata.Attempt, spec: w.s.api.get(labels["io.kubernetes.pod.name"]),
@@ -119,7 +119,7 @@ func (w watched) StartContainer(ctx context.Context, r *runtimeapi.StartContaine
 	ended := t.codes()
 	t.mu.Lock()
 	me := t.made[r.ContainerId]
-	t.say("start %s/%s #%d", me.pod, me.name, me.attempt)
+	t.logf("start %s/%s #%d", me.pod, me.name, me.attempt)
 	t.checkStart(me, live, ended)
 	t.mu.Unlock()
 	time.Sleep(time.Microsecond) // lets the agent observe the container between create and start
@@ -152,7 +152,7 @@ func (w watched) StopContainer(ctx context.Context, r *runtimeapi.StopContainerR
 	t := w.s.truth
 	name := t.name(r.ContainerId)
 	t.mu.Lock()
-	t.say("stop %s within %d s", name, r.Timeout)
+	t.logf("stop %s within %d s", name, r.Timeout)
 	t.mu.Unlock()
 	return w.Runtime.StopContainer(ctx, r)
 }
@@ -161,7 +161,7 @@ func (w watched) RemoveContainer(ctx context.Context, r *runtimeapi.RemoveContai
 	t := w.s.truth
 	name := t.name(r.ContainerId)
 	t.mu.Lock()
-	t.say("remove %s", name)
+	t.logf("remove %s", name)
 	t.mu.Unlock()
 	return w.Runtime.RemoveContainer(ctx, r)
 }
@@ -171,7 +171,7 @@ func (t *truth) checkStart(me run, live []string, ended map[string]int32) {
 	who := me.pod + "/" + me.name
 	for _, id := range live {
 		if o := t.made[id]; o.uid == me.uid && o.name == me.name {
-			t.breaks("%s started beside another", who)
+			t.breaks("%s started alongside another", who)
 		}
 	}
 	if since := t.ended[me.uid]; since != "" && since < time.Now().Format(time.RFC3339Nano) {
@@ -268,7 +268,7 @@ func (t *truth) checkStatus(c v1.ContainerStatus) string {
 		lost := t.made[id].lost
 		t.mu.Unlock()
 		if code, known := t.codes()[id]; known && !lost && code != ended.ExitCode {
-			return fmt.Sprintf("%s is said to have ended with %d, it was %d", c.Name, ended.ExitCode, code)
+			return fmt.Sprintf("%s is reported to have exited with %d, it was %d", c.Name, ended.ExitCode, code)
 		}
 	}
 	return ""
@@ -409,11 +409,11 @@ func (a *simAPI) names() []string {
 	return sortedKeys(a.pods)
 }
 
-func (a *simAPI) fault(format string, args ...any) {
+func (a *simAPI) recordViolation(format string, args ...any) {
 	a.wrong = append(a.wrong, fmt.Sprintf(format, args...))
 }
 
-func (a *simAPI) faults() []string {
+func (a *simAPI) violations() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.wrong

@@ -120,7 +120,7 @@ type simulation struct {
 	probes  *fakeProbes
 	dir     string
 	passed  *passedPoints
-	calm    bool // programs don't fail any more
+	calm    bool // containers don't fail any more
 	made    int
 	story   []string // what was done to the node
 
@@ -391,7 +391,7 @@ func (s *simulation) breakRuntime() {
 	n := 1 + s.rnd.IntN(2)
 	switch s.rnd.IntN(4) {
 	case 0:
-		s.logf("%d answers of %s get lost", n, method)
+		s.logf("%d responses of %s get lost", n, method)
 		s.truth.injectFailure()
 		s.runtime.FailAfter(method, fmt.Errorf("the answer got lost"), n)
 	case 1:
@@ -523,7 +523,7 @@ func (s *simulation) program(c *runtimeapi.ContainerConfig) (crifake.Program, bo
 // check checks the rules that must always hold.
 func (s *simulation) check() {
 	s.t.Helper()
-	wrong := append(s.api.faults(), s.truth.wrong()...)
+	wrong := append(s.api.violations(), s.truth.wrong()...)
 	live := map[string]int{}
 	for _, id := range s.runtime.Running() {
 		live[s.truth.name(id)]++
@@ -541,7 +541,7 @@ func (s *simulation) check() {
 func (s *simulation) fail(format string, args ...any) {
 	s.t.Helper()
 	slices.SortStableFunc(s.truth.log, func(a, b string) int { return cmp.Compare(a[:8], b[:8]) })
-	s.t.Fatalf("seed %d: %s\nwhat was done to the node:\n%s\nwhat its runtime was told:\n%s\nwhat it says:\n%s", s.seed, fmt.Sprintf(format, args...),
+	s.t.Fatalf("seed %d: %s\nwhat was done to the node:\n%s\nruntime calls:\n%s\nwhat it reports:\n%s", s.seed, fmt.Sprintf(format, args...),
 		strings.Join(s.story, "\n"), strings.Join(s.truth.log, "\n"), s.explain())
 }
 
@@ -596,7 +596,7 @@ func (s *simulation) until(most time.Duration, what string, ok func() bool) {
 }
 
 // settled reports whether deleted pods are gone, unless a finalizer keeps them, and all others have
-// ended or run all their containers.
+// terminated or run all their containers.
 func (s *simulation) settled() bool {
 	for _, name := range s.api.names() {
 		p := s.api.get(name)

@@ -79,7 +79,7 @@ func TestMirrorPodsAreRecreated(t *testing.T) {
 	}
 }
 
-// TestStaticPodsRunAgainAfterAShutdown checks that static pods that were ended by a shutdown of the
+// TestStaticPodsRunAgainAfterAShutdown checks that static pods that were terminated by a shutdown of the
 // node run again after its next start.
 func TestStaticPodsRunAgainAfterAShutdown(t *testing.T) {
 	f := newFixture(t)
@@ -97,7 +97,7 @@ func TestStaticPodsRunAgainAfterAShutdown(t *testing.T) {
 	f.eventually("runs again", func() bool { return f.ready("web") })
 }
 
-// TestManifestRemovedWhileAgentIsDown checks that the pod ends at the agent's next start, and that
+// TestManifestRemovedWhileAgentIsDown checks that the pod terminates at the agent's next start, and that
 // its mirror pod is deleted.
 func TestManifestRemovedWhileAgentIsDown(t *testing.T) {
 	f := newFixture(t)

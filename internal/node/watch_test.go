@@ -53,7 +53,7 @@ func quiet(t *testing.T, w watch.Interface) {
 	}
 }
 
-// TestWatchPods checks what watchers are told about a pod in its life.
+// TestWatchPods checks what watchers receive during a pod's lifecycle.
 func TestWatchPods(t *testing.T) {
 	f := newFixture(t)
 	f.start()
@@ -73,7 +73,7 @@ func TestWatchPods(t *testing.T) {
 		}
 	}
 	f.eventually("ready", func() bool { return f.ready("web") })
-	time.Sleep(300 * time.Millisecond) // the API's answers to the statuses are no news
+	time.Sleep(300 * time.Millisecond) // the API's responses to the statuses are no news
 	for len(w.ResultChan()) > 0 {
 		next(t, w)
 	}
@@ -119,7 +119,7 @@ func TestWatchFinishedPods(t *testing.T) {
 	f.runtime.Exit(f.containers()[0].Id, 0)
 	before := until(t, early, "DELETED job ")
 	if len(before) == 0 || before[len(before)-1] != "MODIFIED job Succeeded" {
-		t.Errorf("before it has ended: %q", before)
+		t.Errorf("before it has terminated: %q", before)
 	}
 	pods, late := f.agent.WatchPods()
 	defer late.Stop()
@@ -140,7 +140,7 @@ func TestWatchStaticPods(t *testing.T) {
 	f.source, f.mirrors = source, &static.MirrorPods{Client: f.client, Node: func() *v1.Node { return testNode }}
 	f.start()
 	if f.agent.PodsKnown() {
-		t.Error("the agent says that it knows its pods before it has the static ones")
+		t.Error("the agent reports that it knows its pods before it has the static ones")
 	}
 	own := staticPod("web")
 	source <- []*v1.Pod{own}

@@ -73,7 +73,7 @@ func fill(t *testing.T, l layout.Layout) {
 	write(t, filepath.Join(l.Storage(), "pv", "row"), "data")
 }
 
-// Everything of a cluster comes back on another machine, and volumes with all that files have.
+// Everything of a cluster comes back on another host, and volumes with all that files have.
 func TestRestoreOnAnotherHost(t *testing.T) {
 	from, to := testLayout(t), testLayout(t)
 	fill(t, from)
@@ -122,7 +122,7 @@ func TestRestoreOnAnotherHost(t *testing.T) {
 	}
 }
 
-// A damaged backup changes nothing.
+// A corrupt backup changes nothing.
 func TestCorruptBackupIsRejected(t *testing.T) {
 	l := testLayout(t)
 	fill(t, l)
@@ -136,7 +136,7 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "backup")
 		write(t, file, string(content))
 		if _, err := restore(l, file, false); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v, want ErrDamaged", name, err)
+			t.Errorf("%s: %v, want ErrCorrupt", name, err)
 		}
 	}
 	if _, err := os.Stat(l.Etcd()); !errors.Is(err, fs.ErrNotExist) {
@@ -144,7 +144,7 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 	}
 }
 
-// A restore that is killed while it exchanges files is completed by whoever opens the folder next.
+// A restore that is killed while it exchanges files is completed by whoever opens the directory next.
 func TestInterruptedRestoreResumes(t *testing.T) {
 	from := testLayout(t)
 	fill(t, from)

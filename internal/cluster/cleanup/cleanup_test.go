@@ -68,7 +68,7 @@ func TestPurgeRemovesOnlyClusterDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := removeData(t.Context(), l); err == nil {
-		t.Error("a folder without a cluster was removed")
+		t.Error("a directory without a cluster was removed")
 	}
 	if _, err := os.Stat(path); err != nil {
 		t.Error(err)

@@ -22,18 +22,18 @@ func TestServerExitsDuringRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	for _, said := range []string{"", "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"} {
+	for _, partialResponse := range []string{"", "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"} {
 		go func() {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
 			_, _ = conn.Read(make([]byte, 4096))
-			_, _ = conn.Write([]byte(said))
+			_, _ = conn.Write([]byte(partialResponse))
 			conn.Close()
 		}()
 		if _, err := Dial(socket).Status(t.Context()); !errors.Is(err, ErrNotRunning) {
-			t.Errorf("after %q: %v, want ErrNotRunning", said, err)
+			t.Errorf("after %q: %v, want ErrNotRunning", partialResponse, err)
 		}
 	}
 }

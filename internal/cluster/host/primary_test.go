@@ -35,7 +35,7 @@ func TestPrimaryCluster(t *testing.T) {
 		}
 	}
 	claim("first start", first, "")
-	claim("beside the first", second, first.Data)
+	claim("alongside the first", second, first.Data)
 	claim("restart", first, "")
 
 	for _, l := range []layout.Layout{first, second} { // a reboot empties /run

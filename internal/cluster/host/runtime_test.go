@@ -31,6 +31,6 @@ func TestNetworkIsNotReplacedUnderPods(t *testing.T) {
 		}
 	}
 	if err := checkNoPods(l, plugins, config.CNI{ConfDir: "/other"}); err != nil {
-		t.Errorf("another folder: %v", err)
+		t.Errorf("another directory: %v", err)
 	}
 }

@@ -20,32 +20,32 @@ func TestSelect(t *testing.T) {
 	dev := Cluster{Name: "dev", DataDir: "/dev-data", Running: true}
 	current := Cluster{DataDir: "/tmp/ci", Running: true, Current: true}
 	for name, tc := range map[string]struct {
-		clusters []Cluster
-		intent   Intent
-		dir      string
-		says     string
-		fails    bool
+		clusters   []Cluster
+		intent     Intent
+		dir        string
+		wantNotice string
+		fails      bool
 	}{
 		"no clusters":                       {intent: StoreImages},
 		"only the default one":              {clusters: []Cluster{stopped}, intent: StoreImages},
-		"the running default one wins":      {clusters: []Cluster{running, current}, intent: StoreImages, says: "add --data-dir /tmp/ci"},
-		"but not over an ephemeral one":     {clusters: []Cluster{running, {DataDir: "/e", Current: true, Ephemeral: true}}, intent: StoreImages, dir: "/e", says: "/e"},
-		"reading follows the context":       {clusters: []Cluster{stopped, dev, current}, intent: Read, dir: "/tmp/ci", says: "Using the cluster in /tmp/ci"},
-		"images follow the context":         {clusters: []Cluster{current}, intent: StoreImages, dir: "/tmp/ci", says: "current context"},
-		"changes never follow the context":  {clusters: []Cluster{current}, intent: Change, says: "Using the default cluster"},
-		"a purge does not guess":            {clusters: []Cluster{stopped, current}, intent: Destroy, says: "/tmp/ci, or --name default", fails: true},
-		"nor follow the context":            {clusters: []Cluster{current}, intent: Destroy, says: "Using the default cluster"},
-		"it takes a running default one":    {clusters: []Cluster{running, current}, intent: Destroy, says: "Using the default cluster"},
-		"the only cluster is not a guess":   {clusters: []Cluster{dev}, intent: Change, says: "--name dev"},
-		"images do not go to a stopped one": {clusters: []Cluster{stopped, dev}, intent: StoreImages, says: "--name dev, or --cluster default", fails: true},
-		"unless it is the current context":  {clusters: []Cluster{{Name: "default", Current: true}, dev}, intent: StoreImages, says: "Using the default"},
-		"or nothing is running":             {clusters: []Cluster{{Name: "dev"}}, intent: StoreImages, says: "Using the default"},
+		"the running default one wins":      {clusters: []Cluster{running, current}, intent: StoreImages, wantNotice: "add --data-dir /tmp/ci"},
+		"but not over an ephemeral one":     {clusters: []Cluster{running, {DataDir: "/e", Current: true, Ephemeral: true}}, intent: StoreImages, dir: "/e", wantNotice: "/e"},
+		"reading follows the context":       {clusters: []Cluster{stopped, dev, current}, intent: Read, dir: "/tmp/ci", wantNotice: "Using the cluster in /tmp/ci"},
+		"images follow the context":         {clusters: []Cluster{current}, intent: StoreImages, dir: "/tmp/ci", wantNotice: "current context"},
+		"changes never follow the context":  {clusters: []Cluster{current}, intent: Change, wantNotice: "Using the default cluster"},
+		"a purge does not guess":            {clusters: []Cluster{stopped, current}, intent: Destroy, wantNotice: "/tmp/ci, or --name default", fails: true},
+		"nor follow the context":            {clusters: []Cluster{current}, intent: Destroy, wantNotice: "Using the default cluster"},
+		"it takes a running default one":    {clusters: []Cluster{running, current}, intent: Destroy, wantNotice: "Using the default cluster"},
+		"the only cluster is not a guess":   {clusters: []Cluster{dev}, intent: Change, wantNotice: "--name dev"},
+		"images do not go to a stopped one": {clusters: []Cluster{stopped, dev}, intent: StoreImages, wantNotice: "--name dev, or --cluster default", fails: true},
+		"unless it is the current context":  {clusters: []Cluster{{Name: "default", Current: true}, dev}, intent: StoreImages, wantNotice: "Using the default"},
+		"or nothing is running":             {clusters: []Cluster{{Name: "dev"}}, intent: StoreImages, wantNotice: "Using the default"},
 	} {
 		dir, notice, err := Select(tc.clusters, tc.intent)
 		if err != nil {
 			notice = err.Error()
 		}
-		if dir != tc.dir || (err != nil) != tc.fails || !strings.Contains(notice, tc.says) || tc.says == "" && notice != "" {
+		if dir != tc.dir || (err != nil) != tc.fails || !strings.Contains(notice, tc.wantNotice) || tc.wantNotice == "" && notice != "" {
 			t.Errorf("%s: got %q, %q, %v", name, dir, notice, err)
 		}
 	}

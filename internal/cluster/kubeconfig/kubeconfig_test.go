@@ -138,7 +138,7 @@ func TestUserChangesArePreserved(t *testing.T) {
 	}
 }
 
-// TestForms of files that clients accept, and of files that nobody may replace.
+// TestForms of files that clients accept, and of files that must not be replaced.
 func TestForms(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty":        "",

@@ -25,7 +25,7 @@ func TestMapping(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := subordinateIDs(file, &user.User{Username: "ann"}); err == nil {
-		t.Error("a damaged file gives no error")
+		t.Error("a corrupt file gives no error")
 	}
 }
 

@@ -100,7 +100,7 @@ func TestUnitHasTheFlagsOfTheLastStart(t *testing.T) {
 	expect("/bin/b", other, other)
 }
 
-// TestUserWrittenUnitIsPreserved: a unit that somebody has written is used, never replaced.
+// TestUserWrittenUnitIsPreserved: a user-written unit is used, never replaced.
 func TestUserWrittenUnitIsPreserved(t *testing.T) {
 	s := testService(t, layout.DefaultData)
 	const own = "[Service]\nExecStart=/usr/local/bin/proa server\n"
@@ -112,7 +112,7 @@ func TestUserWrittenUnitIsPreserved(t *testing.T) {
 		t.Error(err)
 	}
 	if err := s.install("/bin/a", append(plain, "--max-pods=7")); err == nil {
-		t.Error("flags went nowhere, and nobody was told")
+		t.Error("flags were silently ignored")
 	}
 	if text, err := os.ReadFile(s.path()); err != nil || string(text) != own {
 		t.Errorf("the unit is %s, %v", text, err)
@@ -143,7 +143,7 @@ func TestEnvironmentOfService(t *testing.T) {
 	}
 	t.Setenv("all_proxy", "")
 	if err := s.writeEnvironment(""); err != nil || !strings.Contains(read(), "all_proxy") {
-		t.Errorf("a start by somebody without proxies forgot them: %s, %v", read(), err)
+		t.Errorf("a start by a user without proxies forgot them: %s, %v", read(), err)
 	}
 }
 

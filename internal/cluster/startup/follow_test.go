@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// TestServerExitsDuringStartup is watched by `proa up`, which has to say more than that proa does not run.
+// TestServerExitsDuringStartup is watched by `proa up`, which has to report more than that proa does not run.
 func TestServerExitsDuringStartup(t *testing.T) {
 	client := control.Dial(filepath.Join(t.TempDir(), "nobody"))
 	if _, err := AwaitReady(t.Context(), io.Discard, client); !errors.Is(err, ErrExited) {

@@ -53,7 +53,7 @@ func TestAccessOfSudoUser(t *testing.T) {
 			t.Fatal(err)
 		}
 		if want := `context "proa-` + name + `" in ` + file; !strings.Contains(out.String(), want) {
-			t.Errorf("%q does not say %s", out.String(), want)
+			t.Errorf("%q does not contain %s", out.String(), want)
 		}
 	}
 	args, err := UseOwnContext(clusters[0], []string{"get", "pods"})

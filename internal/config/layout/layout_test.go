@@ -29,7 +29,7 @@ func TestOneDirectoryIsOneCluster(t *testing.T) {
 		t.Errorf("%v by its path, %v by a link to it", a, b)
 	}
 	if other, _ := For(dir + "2"); other.ID == a.ID || other.Run == a.Run {
-		t.Errorf("two folders share %v", other)
+		t.Errorf("two directories share %v", other)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestSymlinkInPathOfMissingDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if before != after {
-		t.Errorf("%v before the folder was made, %v after", before, after)
+		t.Errorf("%v before the directory was created, %v after", before, after)
 	}
 }
 
@@ -91,11 +91,11 @@ func TestUnknownFiles(t *testing.T) {
 	create("registries.yaml")
 	expect("a new cluster's settings")
 	create("thesis.tex")
-	expect("somebody's folder", "thesis.tex")
+	expect("a user's directory", "thesis.tex")
 	create("cluster.json")
 	expect("another tool's cluster.json", "cluster.json", "thesis.tex")
 	create(markerName)
-	expect("a cluster's folder")
+	expect("a cluster's directory")
 }
 
 func TestOlderReleaseRejectsNewerFormat(t *testing.T) {

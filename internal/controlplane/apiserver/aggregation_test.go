@@ -77,7 +77,7 @@ func TestAggregatedAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.stdin(string(apiService), "create", "-f", "-")
-	eventually(t, "it says that the service is missing", func() bool {
+	eventually(t, "it reports that the service is missing", func() bool {
 		return strings.Contains(k.run("get", "apiservice", "v1.wardle.example.com"), "False (ServiceNotFound)")
 	})
 	if out := k.fails("", "get", "--raw", "/apis/wardle.example.com/v1"); !strings.Contains(out, "currently unable to handle the request") {
@@ -123,14 +123,14 @@ func TestLocalAPIServices(t *testing.T) {
 	eventually(t, "the built-in metrics are registered again", func() bool { return strings.Contains(listed(), metrics) })
 	// What metrics-server's manifest does to it, and its removal.
 	k.run("patch", "apiservice", metrics, "--type=merge", "-p", `{"spec":{"insecureSkipTLSVerify":true,"service":{"name":"metrics-server","namespace":"kube-system","port":443}}}`)
-	eventually(t, "another server answers for the metrics", func() bool {
+	eventually(t, "another server serves the metrics", func() bool {
 		return strings.Contains(k.run("get", "apiservice", metrics), "kube-system/metrics-server")
 	})
 	if out := k.fails("", "get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes"); !strings.Contains(out, "currently unable to handle the request") {
 		t.Errorf("without that server: %s", out)
 	}
 	k.run("delete", "apiservice", metrics)
-	eventually(t, "the built-in metrics answer again", func() bool {
+	eventually(t, "the built-in metrics are served again", func() bool {
 		out, err := k.try("", "get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes")
 		return err == nil && strings.Contains(out, "NodeMetricsList")
 	})

@@ -66,7 +66,7 @@ func TestCustomResources(t *testing.T) {
 	contains(t, k.fails("", "get", "boats"), "the server doesn't have a resource type")
 }
 
-// TestDeleteNewDefinitions deletes definitions whose resources nobody has used yet. The library then looks for objects to delete.
+// TestDeleteNewDefinitions deletes definitions whose resources have not been used yet. The library then looks for objects to delete.
 func TestDeleteNewDefinitions(t *testing.T) {
 	s := apitest.Start(t)
 	k := newKubectl(t, s)

@@ -19,9 +19,9 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// stock is what upstream v1.37 serves by default, as its checked-in discovery
+// upstreamResources is what upstream v1.37 serves by default, as its checked-in discovery
 // documents have it: resources with their subresources.
-const stock = `
+const upstreamResources = `
 v1 bindings componentstatuses configmaps endpoints events limitranges namespaces namespaces/finalize namespaces/status nodes nodes/proxy nodes/status persistentvolumeclaims persistentvolumeclaims/status persistentvolumes persistentvolumes/status pods pods/attach pods/binding pods/ephemeralcontainers pods/eviction pods/exec pods/log pods/portforward pods/proxy pods/resize pods/status podtemplates replicationcontrollers replicationcontrollers/scale replicationcontrollers/status resourcequotas resourcequotas/status secrets serviceaccounts serviceaccounts/token services services/proxy services/status
 apps/v1 controllerrevisions daemonsets daemonsets/status deployments deployments/scale deployments/status replicasets replicasets/scale replicasets/status statefulsets statefulsets/scale statefulsets/status
 events.k8s.io/v1 events
@@ -58,7 +58,7 @@ func TestEveryKindIsServed(t *testing.T) {
 			served = append(served, l.GroupVersion+" "+r.Name)
 		}
 	}
-	for line := range strings.Lines(strings.TrimSpace(stock)) {
+	for line := range strings.Lines(strings.TrimSpace(upstreamResources)) {
 		words := strings.Fields(line)
 		for _, resource := range words[1:] {
 			if !slices.Contains(served, words[0]+" "+resource) {

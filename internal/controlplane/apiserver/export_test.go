@@ -14,7 +14,7 @@ func (s *Server) NewInformer(resource string) cache.SharedIndexInformer {
 	return s.newInformer(resource)
 }
 
-// CheckEncryptionFile reports what a server would refuse in an EncryptionConfiguration.
+// CheckEncryptionFile reports what a server would reject in an EncryptionConfiguration.
 func CheckEncryptionFile(ctx context.Context, file string) error {
 	_, err := loadEncryption(ctx, file, Resources())
 	return err

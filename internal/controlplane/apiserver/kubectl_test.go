@@ -18,7 +18,7 @@ type kubectl struct {
 func newKubectl(t *testing.T, s *apitest.Server) kubectl {
 	t.Helper()
 	if _, err := exec.LookPath("kubectl"); err != nil {
-		t.Fatal("this test drives the stock kubectl, which is not installed")
+		t.Fatal("this test drives the upstream kubectl, which is not installed")
 	}
 	return kubectl{t, s.Kubeconfig}
 }

@@ -41,7 +41,7 @@ func TestRejectUnderMemoryPressure(t *testing.T) {
 			t.Errorf("%+v: status %d", test, resp.Code)
 		}
 		if resp.Code != http.StatusOK && !strings.Contains(resp.Body.String(), "low on memory") {
-			t.Errorf("the answer does not say why: %s", resp.Body)
+			t.Errorf("the response does not include the reason: %s", resp.Body)
 		}
 	}
 }

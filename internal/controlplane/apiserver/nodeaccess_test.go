@@ -34,7 +34,7 @@ func clientFor(t *testing.T, c *rest.Config) kubernetes.Interface {
 	return client
 }
 
-// Two nodes, each with a pod that needs a secret of its own.
+// Two nodes, each with a pod that needs its own secret.
 func TestNodesReadOnlyObjectsOfTheirPods(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()
@@ -90,7 +90,7 @@ func TestNodesReadOnlyObjectsOfTheirPods(t *testing.T) {
 		}, false},
 		"patch its status":       {func() error { return patchNode(one.RESTClient(), "one/status", `{"status":{"phase":"Running"}}`) }, true},
 		"patch another's status": {func() error { return patchNode(one.RESTClient(), "two/status", `{"status":{"phase":"Running"}}`) }, false},
-		"say where it is": {func() error {
+		"report where it is": {func() error {
 			return patchNode(one.RESTClient(), "one", `{"metadata":{"labels":{"topology.kubernetes.io/zone":"z"}}}`)
 		}, true},
 		"draw pods to it": {func() error {
@@ -234,7 +234,7 @@ func TestNodesJoinWithBootstrapToken(t *testing.T) {
 		}
 	}
 	if _, err := as("goodid.0123456789abcdef").CoreV1().Secrets("").List(ctx, metav1.ListOptions{}); !apierrors.IsForbidden(err) {
-		t.Errorf("a machine that has not joined reads secrets: %v", err)
+		t.Errorf("a host that has not joined reads secrets: %v", err)
 	}
 
 	node := s.TLSConfig(t, "system:node:one", "system:nodes")
@@ -251,6 +251,6 @@ func TestNodesJoinWithBootstrapToken(t *testing.T) {
 		t.Errorf("for its services: %v", err)
 	}
 	if err := list(admin); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "impersonate") {
-		t.Errorf("as somebody else: %v", err)
+		t.Errorf("as another user: %v", err)
 	}
 }

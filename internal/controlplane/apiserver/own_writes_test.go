@@ -36,7 +36,7 @@ func TestInProcessWritesAreChecked(t *testing.T) {
 	impersonating.Impersonate.UserName = "nobody"
 	for name, config := range map[string]*rest.Config{"another user": s.ConfigFor("nobody"), "an impersonated user": impersonating} {
 		if _, err := createConfigMap(t, config, "default"); !apierrors.IsForbidden(err) {
-			t.Errorf("%s without rights: %v", name, err)
+			t.Errorf("%s without permissions: %v", name, err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// BenchmarkPodWrites has the writes that every pod causes until it runs, by many clients at once: it is created and bound in process,
+// BenchmarkPodWrites has the writes that every pod causes until it runs, by many concurrent clients: it is created and bound in process,
 // and a node sets its status over TLS with JSON. An informer sees all changes.
 func BenchmarkPodWrites(b *testing.B) {
 	s := apitest.Start(b)

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// makeQuota makes a quota whose status says what a controller would have summed up.
+// makeQuota makes a quota whose status reports what a controller would have summed up.
 func makeQuota(t *testing.T, s *apitest.Server, q *corev1.ResourceQuota) {
 	t.Helper()
 	made, err := s.Client.CoreV1().ResourceQuotas("default").Create(t.Context(), q, metav1.CreateOptions{})
@@ -38,7 +38,7 @@ func rejection(t *testing.T, create func(metav1.CreateOptions) error) error {
 			return err
 		}
 	}
-	t.Fatal("the quota refuses nothing")
+	t.Fatal("the quota rejects nothing")
 	return nil
 }
 

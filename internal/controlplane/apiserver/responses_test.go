@@ -50,7 +50,7 @@ func (r requests) status(verb, path, body string) metav1.Status {
 	r.Helper()
 	status, ok := r.send(verb, path, body).Error().(apierrors.APIStatus)
 	if !ok {
-		r.Fatalf("%s %s is not refused", verb, path)
+		r.Fatalf("%s %s is not rejected", verb, path)
 	}
 	return status.Status()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// apiServiceYAML has an API answered by a Service that does not exist.
+// apiServiceYAML has an API served by a Service that does not exist.
 const apiServiceYAML = `
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
@@ -81,9 +81,9 @@ func TestNoPathIsMissingAfterRestart(t *testing.T) {
 	cancel()
 	wg.Wait()
 	if boats[http.StatusNotFound] > 0 || boats[http.StatusOK] == 0 {
-		t.Errorf("answers for a custom resource, by status: %v", boats)
+		t.Errorf("responses for a custom resource, by status: %v", boats)
 	}
 	if flunders[http.StatusServiceUnavailable] == 0 || len(flunders) != 1 {
-		t.Errorf("answers for another server's API, by status: %v", flunders)
+		t.Errorf("responses for another server's API, by status: %v", flunders)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// TestRoutesOnDemand compares discovery and routes with those that the library makes all at once.
+// TestRoutesOnDemand compares discovery and routes with those that the library installs eagerly.
 func TestRoutesOnDemand(t *testing.T) {
 	own, router, all, err := apitest.Start(t).Containers()
 	if err != nil {

@@ -58,11 +58,11 @@ func TestServiceAddresses(t *testing.T) {
 	}
 	addresses, err := s.Client.NetworkingV1().IPAddresses().List(ctx, metav1.ListOptions{})
 	if err != nil || len(addresses.Items) != 2 {
-		t.Errorf("%d addresses taken, want 2: a refused service keeps none (%v)", len(addresses.Items), err)
+		t.Errorf("%d addresses taken, want 2: a rejected service keeps none (%v)", len(addresses.Items), err)
 	}
 }
 
-// Errors say of what kind the missing object is, also when the server looked for it on behalf of another request.
+// Errors report the kind of the missing object, also when the server looked for it on behalf of another request.
 func TestMissingObjectsAreNamedWithTheirKind(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()

@@ -67,10 +67,10 @@ func TestAuditLog(t *testing.T) {
 	config, secret := found["configmaps"], found["secrets"]
 	if config.Level != auditv1.LevelRequestResponse || config.RequestObject == nil || !strings.Contains(string(config.RequestObject.Raw), "green") ||
 		config.User.Username != "system:apiserver" || config.ResponseStatus.Code != 201 {
-		t.Errorf("of the ConfigMap it is told: %+v", config)
+		t.Errorf("audit event for the ConfigMap: %+v", config)
 	}
 	if secret.Level != auditv1.LevelMetadata || secret.RequestObject != nil || secret.Verb != "create" {
-		t.Errorf("of the Secret it is told: %+v", secret)
+		t.Errorf("audit event for the Secret: %+v", secret)
 	}
 	if strings.Contains(string(data), "hush") {
 		t.Error("the secret is in the log")
@@ -145,7 +145,7 @@ func TestLostEncryptionKeys(t *testing.T) {
 		keys = test.file
 		err := s.RestartFails(t)
 		if err == nil || !strings.Contains(err.Error(), "/registry/secrets/default/x can't be decrypted") || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("with %q the server ended with: %v", test.file, err)
+			t.Errorf("with %q the server exited with: %v", test.file, err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// interrupted is an etcd in which another program writes once: after the first watch cache was filled, and before
+// interrupted is an etcd in which another client writes once: after the first watch cache was filled, and before
 // the others are.
 type interrupted struct {
 	clientv3.KV

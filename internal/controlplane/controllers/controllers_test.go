@@ -370,7 +370,7 @@ func TestPropagationPolicies(t *testing.T) {
 
 	// An object whose owner never existed is deleted.
 	create("q", &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "nobody", UID: "1-2-3"}})
-	c.eventually("a dependent of nobody is gone", gone("q"))
+	c.eventually("a dependent of a nonexistent owner is gone", gone("q"))
 }
 
 func TestReplicasAreKeptAdoptedAndScaled(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// A full disk refuses writes with a reason, keeps reads and deletions, and heals. It is the
+// A full disk rejects writes with a reason, keeps reads and deletions, and heals. It is the
 // same for a member that starts on a full disk.
 func TestFullDisk(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
@@ -48,14 +48,14 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	fill()
-	refuses(t, s)
+	expectWriteRejected(t, s)
 	if got, err := s.Client().Delete(ctx, "/b"); err != nil || got.Deleted != 1 {
 		t.Errorf("delete: %v, %v", got, err)
 	}
 	s.Close()
 	fill()
 	s = start(t, state)
-	refuses(t, s)
+	expectWriteRejected(t, s)
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-func refuses(t *testing.T, s *Store) {
+func expectWriteRejected(t *testing.T, s *Store) {
 	t.Helper()
 	put := func(ctx context.Context) error {
 		_, err := s.Client().Txn(ctx).If(clientv3.Compare(clientv3.Version("/a"), ">", 0)).Then(clientv3.OpPut("/a", "2")).Commit()

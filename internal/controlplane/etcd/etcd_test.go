@@ -43,7 +43,7 @@ func TestSecondOwnerIsRejected(t *testing.T) {
 	start(t, dir)
 	_, err := Start(t.Context(), Config{Dir: dir})
 	if err == nil || !strings.Contains(err.Error(), "in use by another process") {
-		t.Fatalf("second start: %v, want a refusal", err)
+		t.Fatalf("second start: %v, want a rejection", err)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Restore(file, filepath.Join(dir, "other"), slog.Default()); err == nil {
-		t.Error("a damaged snapshot was restored")
+		t.Error("a corrupt snapshot was restored")
 	}
 }
 
@@ -103,7 +103,7 @@ func writeSnapshot(t *testing.T, s *Store, path string) {
 	}
 }
 
-// Each damaged file is an error that names it, and no crash.
+// Each corrupt file is an error that names it, and no crash.
 func TestCorruptFilesAreReported(t *testing.T) {
 	for name, corruption := range map[string]struct {
 		file string
@@ -138,13 +138,13 @@ func TestCorruptFilesAreReported(t *testing.T) {
 				t.Fatal("started")
 			}
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), dir) {
-				t.Errorf("%v, want ErrDamaged and the folder", err)
+				t.Errorf("%v, want ErrCorrupt and the directory", err)
 			}
 		})
 	}
 }
 
-// With a clock that stands still no election timeout ever ends.
+// With a clock that stands still no election timeout ever expires.
 func TestALoneMemberWaitsForNoElectionTimeout(t *testing.T) {
 	dir := t.TempDir()
 	for _, kind := range []string{"fresh", "again"} {
@@ -195,7 +195,7 @@ func TestAMissingStateIsAnError(t *testing.T) {
 		t.Fatalf("%v, want ErrNoState", err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the refused start made the folder: %v", err)
+		t.Errorf("the rejected start created the directory: %v", err)
 	}
 	if err := start(t, dir).Close(); err != nil {
 		t.Fatal(err)

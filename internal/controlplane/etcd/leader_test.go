@@ -10,7 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// fakeMember has no leader until it is told.
+// fakeMember has no leader until the test sets one.
 type fakeMember struct {
 	leader  types.ID
 	changed chan struct{}
@@ -30,7 +30,7 @@ func TestWritesWithoutALeader(t *testing.T) {
 		began = time.Now()
 		time.AfterFunc(time.Second, func() { close(member.changed) })
 		if err := requireLeader(t.Context(), member); err != nil || time.Since(began) != time.Second {
-			t.Errorf("an election ended after 1s; the write goes on after %v: %v", time.Since(began), err)
+			t.Errorf("an election ended after 1s; the write resumes after %v: %v", time.Since(began), err)
 		}
 		member.leader, member.changed = 1, make(chan struct{})
 		if err := requireLeader(t.Context(), member); err != nil {

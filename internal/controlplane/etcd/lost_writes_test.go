@@ -10,7 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// slowKV answers transactions and reads after a time each.
+// slowKV responds to transactions and reads after a delay each.
 type slowKV struct {
 	clientv3.KV
 	write, read time.Duration

@@ -87,7 +87,7 @@ func has(t *testing.T, s *Store, key string) bool {
 	return len(got.Kvs) == 1
 }
 
-// kill ends a member as a crash does: it hands nothing over.
+// kill stops a member as a crash does: it hands nothing over.
 func kill(s *Store) {
 	s.stopPeers()
 	s.member.HardStop()

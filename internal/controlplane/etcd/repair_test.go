@@ -141,7 +141,7 @@ func TestRecoveryNeverReusesARevision(t *testing.T) {
 		t.Errorf("revision %d after %d, incarnation %d", now, seen, s.Incarnation())
 	}
 	if got := <-s.Client().Watch(t.Context(), "/lost", clientv3.WithRev(seen+1)); !errors.Is(got.Err(), rpctypes.ErrCompacted) {
-		t.Errorf("a watch from before the recovery: %v, want it to be told to list again", got.Err())
+		t.Errorf("a watch from before the recovery: %v, want an error that forces a relist", got.Err())
 	}
 }
 

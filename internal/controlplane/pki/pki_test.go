@@ -23,7 +23,7 @@ func TestOpenReusesExistingCA(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(first.CertPEM()) != string(second.CertPEM()) {
-		t.Error("the authority changed between two opens")
+		t.Error("the CA changed between two opens")
 	}
 	if !first.ServiceAccountKey.Equal(second.ServiceAccountKey) {
 		t.Error("the service-account key changed between two opens")
@@ -58,7 +58,7 @@ func TestCertificatesSurviveClockCorrection(t *testing.T) {
 		t.Errorf("valid for %.0f days", days)
 	}
 	if from := a.Certificate().NotBefore; from.After(time.Unix(0, 0)) {
-		t.Errorf("the authority is valid from %v", from)
+		t.Errorf("the CA is valid from %v", from)
 	}
 }
 

@@ -112,7 +112,7 @@ func TestPodAffinity(t *testing.T) {
 		"near another in its zone": {
 			there: []*v1.Pod{webOn("x", "b1")}, pod: makePod("p", "1", near("zone", app)), want: "b1",
 		},
-		"near nobody": {
+		"near no pod": {
 			pod:  makePod("p", "1", near("zone", app)),
 			want: "0/4 nodes are available: 4 node(s) didn't match pod affinity rules. preemption: 0/4 nodes are available: 4 Preemption is not helpful for scheduling.",
 		},

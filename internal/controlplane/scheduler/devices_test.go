@@ -117,7 +117,7 @@ func TestExtendedResourcesAreDevices(t *testing.T) {
 		p.Spec.Containers[0].Resources.Requests[v1.ResourceName(resourceName)] = resource.MustParse("2")
 	}
 	c.addPod("p", "1", wants)
-	c.eventually("nobody has the resource", func() bool { return strings.Contains(c.condition("p").Message, "Insufficient example.com/gpu") })
+	c.eventually("no node has the resource", func() bool { return strings.Contains(c.condition("p").Message, "Insufficient example.com/gpu") })
 	_, err := c.Client.ResourceV1().DeviceClasses().Create(t.Context(), &resourceapi.DeviceClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "gpu"}, Spec: resourceapi.DeviceClassSpec{ExtendedResourceName: &resourceName}}, metav1.CreateOptions{})
 	c.must(err)

@@ -128,11 +128,11 @@ func TestLargeClusterInAnyOrder(t *testing.T) {
 	}
 	_, fitErr := cluster.Place(PodRequest{Pod: makePod("more", "1")})
 	if fitErr == nil || len(fitErr.refusals()) != nodes {
-		t.Fatalf("all nodes must refuse: %v", fitErr)
+		t.Fatalf("all nodes must reject the pod: %v", fitErr)
 	}
 	for i, r := range fitErr.refusals() {
 		if want := fmt.Sprintf("n%03d", i); r.Node != want {
-			t.Fatalf("refusal %d is of %s, want %s", i, r.Node, want)
+			t.Fatalf("rejection %d is of %s, want %s", i, r.Node, want)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// answerTo formats the full scheduling result for a pod.
-func answerTo(c *Cluster, pod *v1.Pod, budgets []*policyv1.PodDisruptionBudget) string {
+// schedulingResult formats the full scheduling result for a pod.
+func schedulingResult(c *Cluster, pod *v1.Pod, budgets []*policyv1.PodDisruptionBudget) string {
 	name, fitErr := c.Place(PodRequest{Pod: pod})
 	if fitErr == nil {
 		return name
@@ -75,10 +75,10 @@ func TestRejectionsAreUpToDate(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				pod := incoming(t)
-				got := answerTo(c, pod, budgets)
+				got := schedulingResult(c, pod, budgets)
 				kept := c.rejections
 				c.rejections = nil
-				if want := answerTo(c, pod, budgets); got != want {
+				if want := schedulingResult(c, pod, budgets); got != want {
 					t.Fatalf("%s, want %s", got, want)
 				}
 				c.rejections = kept

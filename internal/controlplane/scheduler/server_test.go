@@ -153,11 +153,11 @@ func TestPendingPodsAreExplainedAndRetried(t *testing.T) {
 	c.addPod("p", "2")
 	c.eventually("there are no nodes", func() bool { return c.condition("p").Message == "no nodes available to schedule pods" })
 	c.addNode("small", "1")
-	c.eventually("it says what is short", func() bool {
+	c.eventually("it reports the insufficient resource", func() bool {
 		return strings.HasPrefix(c.condition("p").Message, "0/1 nodes are available: 1 Insufficient cpu.") && c.condition("p").Reason == v1.PodReasonUnschedulable
 	})
 	c.addNode("tainted", "4", func(n *v1.Node) { n.Spec.Taints = []v1.Taint{{Key: "own", Effect: v1.TaintEffectNoSchedule}} })
-	c.eventually("every node says why", func() bool {
+	c.eventually("every node reports a reason", func() bool {
 		return fmt.Sprint(c.scheduler.Rejections(t.Context(), c.pod("p"))) == "[{small [Insufficient cpu]} {tainted [node(s) had untolerated taint(s)]}]"
 	})
 	c.addNode("large", "4")

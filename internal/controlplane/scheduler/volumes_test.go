@@ -74,7 +74,7 @@ func TestAssumedPodsHoldTheirVolumes(t *testing.T) {
 			for i, claim := range conflict.claims {
 				c.addPod(fmt.Sprint("p", i), "1m", mounting(claim))
 			}
-			c.eventually("one pod is refused", func() bool {
+			c.eventually("one pod is rejected", func() bool {
 				rejected := 0
 				for i := range conflict.claims {
 					rejected += strings.Count(c.condition(fmt.Sprint("p", i)).Message, reason)

@@ -42,6 +42,6 @@ func TestDualStackConnection(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	if got := evaluateFamilies(nil, c, "web", "db"); got.Other != nil || got.Family != "" {
-		t.Errorf("got two answers where both are the same: %+v", got)
+		t.Errorf("got two results where both are the same: %+v", got)
 	}
 }

@@ -24,7 +24,7 @@ func TestMissingFeatureIsNamed(t *testing.T) {
 	line := Problem{Check{Name: "network"}, err}.String()
 	for _, want := range []string{"lacks time travel", "modprobe -a nft_future`"} {
 		if !strings.Contains(line, want) {
-			t.Errorf("%q does not say %q", line, want)
+			t.Errorf("%q does not contain %q", line, want)
 		}
 	}
 }

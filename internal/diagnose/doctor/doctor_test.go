@@ -33,7 +33,7 @@ func TestPortInUseIsReportedWithRemedy(t *testing.T) {
 	line := problems[0].String()
 	for _, want := range []string{fmt.Sprint(port), "in use", "--api-port"} {
 		if !strings.Contains(line, want) {
-			t.Errorf("%q does not say %q", line, want)
+			t.Errorf("%q does not contain %q", line, want)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func TestOnlyNormalEventsAreDelayed(t *testing.T) {
 		emit("b", v1.EventTypeNormal)
 		emit("c", v1.EventTypeNormal)
 		if n := client.created.Load(); n != 1 {
-			t.Errorf("%d events are stored at once, want the warning", n)
+			t.Errorf("%d events are stored immediately, want the warning", n)
 		}
 		time.Sleep(delay) // the delays of queued events don't add up
 		synctest.Wait()

@@ -99,7 +99,7 @@ func TestAttachAndDetach(t *testing.T) {
 	}; !reflect.DeepEqual(stdin.RuntimeConfig, want) {
 		t.Errorf("runtimeConfig %v, want %v", stdin.RuntimeConfig, want)
 	}
-	// The configuration may be gone when the pod ends.
+	// The configuration may be gone when the pod terminates.
 	if err := os.RemoveAll(f.config.ConfDir); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestNoStateIsLeaked(t *testing.T) {
 }
 
 func TestWrongConfiguration(t *testing.T) {
-	for name, c := range map[string]struct{ file, text, says string }{
+	for name, c := range map[string]struct{ file, text, wantErr string }{
 		"none":            {"README", "", "has no CNI configuration yet"},
 		"no JSON":         {"1.conflist", "{", "1.conflist: error parsing configuration list"},
 		"no plugins":      {"1.conflist", `{"cniVersion": "1.0.0", "name": "pods"}`, "1.conflist: no plugin"},
@@ -165,8 +165,8 @@ func TestWrongConfiguration(t *testing.T) {
 			}
 			f.write(f.config.ConfDir, c.file, c.text)
 			n := f.open()
-			if err := n.Status(t.Context()); err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v, want %q", err, c.says)
+			if err := n.Status(t.Context()); err == nil || !strings.Contains(err.Error(), c.wantErr) {
+				t.Errorf("got %v, want %q", err, c.wantErr)
 			}
 			// It is read again when it has changed.
 			f.write(f.config.ConfDir, "0.conf", `{"cniVersion": "0.3.1", "name": "pods", "type": "it"}`)

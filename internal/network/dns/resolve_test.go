@@ -142,7 +142,7 @@ func TestEveryQueryGetsAResponse(t *testing.T) {
 			return
 		}
 		if len(a.Records) > 0 && a.Records[0].Header().Name != q.Name {
-			t.Fatalf("asked for %s, told of %s", q.Name, a.Records[0].Header().Name)
+			t.Fatalf("queried %s, got a record for %s", q.Name, a.Records[0].Header().Name)
 		}
 		if a.Rcode == dns.RcodeNameError && len(a.Records) > 0 && a.Records[0].Header().Rrtype != dns.TypeCNAME {
 			t.Fatalf("the name does not exist and has %v", a.Records)

@@ -217,7 +217,7 @@ func TestServerForwardsAndCaches(t *testing.T) {
 			}
 		}
 		if a := ask(t, udp, server, "A", "no.example.com"); a.Rcode != dns.RcodeNameError {
-			t.Errorf("a name that nobody has: %v", a)
+			t.Errorf("a nonexistent name: %v", a)
 		}
 	}
 	a := ask(t, udp, server, "A", "outside.default.svc.cluster.local")
@@ -254,7 +254,7 @@ func TestServerFailsOverToNextUpstream(t *testing.T) {
 	server := serveTest(t, silent, up.addr)
 	for i := range 3 {
 		if got := addressesIn(ask(t, udp, server, "A", fmt.Sprintf("n%d.example.com", i))); len(got) != 1 {
-			t.Errorf("question %d has no answer", i)
+			t.Errorf("query %d has no answer", i)
 		}
 	}
 	if a := ask(t, udp, server, "A", "broken.example.com"); a.Rcode != dns.RcodeServerFailure {

@@ -36,7 +36,7 @@ func TestPodsAlongsideOtherFirewalls(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			a, b := machines(t, 1500) // b is the world outside
+			a, b := newHostPair(t, 1500) // b is the world outside
 			command := func(stdin string, args ...string) (out string) {
 				t.Helper()
 				within(t, a.path, func() error {
@@ -85,7 +85,7 @@ func TestPodsAlongsideOtherFirewalls(t *testing.T) {
 
 // Docker with ip6tables, on a host with the legacy binaries, also drops pods' IPv6 packets.
 func TestPodsAlongsideLegacyIPv6Firewall(t *testing.T) {
-	a, _ := machines(t, 1500)
+	a, _ := newHostPair(t, 1500)
 	within(t, a.path, func() error {
 		out, err := exec.Command("ip6tables-legacy", "-P", "FORWARD", "DROP").CombinedOutput()
 		if err != nil {

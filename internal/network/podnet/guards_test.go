@@ -74,7 +74,7 @@ func send(t *testing.T, path string, from netip.Addr, to netip.AddrPort, text st
 func port9000(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 9000) }
 
 func TestOnlyAPodItselfCanUseItsAddress(t *testing.T) {
-	a, outside := machines(t, 1500)
+	a, outside := newHostPair(t, 1500)
 	nsA, podA := a.pod(t, "a")
 	nsB, podB := a.pod(t, "b")
 	_, podC := a.pod(t, "c")
@@ -109,14 +109,14 @@ func TestIPv4OnlyPodCannotReachNodeOverLinkLocalIPv6(t *testing.T) {
 }
 
 // plaintextLink gives a namespace a VXLAN link of the test's network, over which it sends to a pod of to.
-func plaintextLink(t *testing.T, path string, to *machine, port int, pod netip.Addr) {
+func plaintextLink(t *testing.T, path string, to *testHost, port int, pod netip.Addr) {
 	t.Helper()
 	run(t, path, `ip link add own type vxlan id 77 remote %s dstport %d; ip addr add 198.51.100.7 dev own; ip link set own up
 		ip route add %s dev own; ip neigh add %[3]s lladdr %s dev own`, to.peer.Machine, port, pod, to.peer.hardwareAddr())
 }
 
 func TestVXLANIsAcceptedOnlyFromPeerHosts(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	moved := b.peer
 	moved.Machine = netip.MustParseAddr("192.0.2.9")
 	a.sync(t, moved)
@@ -129,7 +129,7 @@ func TestVXLANIsAcceptedOnlyFromPeerHosts(t *testing.T) {
 	a.sync(t, b.peer)
 	run(t, a.path, "nft 'add table ip service; add chain ip service c { type nat hook prerouting priority -100; }; add rule ip service c udp dport 30000 dnat to 192.0.2.1:4789'")
 	for i, tenant := range []struct {
-		on   *machine
+		on   *testHost
 		port int
 	}{{a, tunnelPort}, {b, tunnelPort}, {b, 30000}} {
 		ns, _ := tenant.on.pod(t, fmt.Sprint("tenant", i))
@@ -141,7 +141,7 @@ func TestVXLANIsAcceptedOnlyFromPeerHosts(t *testing.T) {
 }
 
 // exchangeKeys sets up WireGuard between two hosts.
-func exchangeKeys(t *testing.T, a, b *machine) {
+func exchangeKeys(t *testing.T, a, b *testHost) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		a.sync(t, b.peer)
@@ -157,7 +157,7 @@ func exchangeKeys(t *testing.T, a, b *machine) {
 }
 
 func TestPlaintextIsRejectedOnceAPeerEncrypts(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	a.giveWireGuard(t)
 	b.giveWireGuard(t)
 	exchangeKeys(t, a, b)
@@ -181,7 +181,7 @@ func TestPlaintextIsRejectedOnceAPeerEncrypts(t *testing.T) {
 }
 
 func TestRequiredEncryptionNeverFallsBackToPlaintext(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	a.giveWireGuard(t)
 	a.sync(t, b.peer) // a previous run, without the setting
 	a.tunnel.RequireEncryption = true

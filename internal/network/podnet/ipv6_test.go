@@ -13,7 +13,7 @@ import (
 )
 
 func TestPodsHaveAnAddressOfEachFamily(t *testing.T) {
-	m, _ := machines(t, 1500)
+	m, _ := newHostPair(t, 1500)
 	nsA, a := m.pod(t, "a", HostPort{Protocol: "tcp", HostPort: 38090, ContainerPort: 80}, HostPort{Protocol: "tcp", HostIP: netip.IPv4Unspecified(), HostPort: 38091, ContainerPort: 80})
 	nsB, b := m.pod(t, "b")
 	node := m.network.NodeAddrs()
@@ -32,7 +32,7 @@ func TestPodsHaveAnAddressOfEachFamily(t *testing.T) {
 		}
 	}
 	if got := greetFrom(t, nsA, netip.AddrPortFrom(node[1], 38090).String()); got == a[1].String() {
-		t.Errorf("a pod reaches itself with its own source %s; the answer can't come back that way", got)
+		t.Errorf("a pod reaches itself with its own source %s; the reply can't come back that way", got)
 	}
 	within(t, m.path, func() error {
 		_, err4 := greet(netip.AddrPortFrom(node[0], 38091).String())
@@ -40,17 +40,17 @@ func TestPodsHaveAnAddressOfEachFamily(t *testing.T) {
 			t.Errorf("a port of 0.0.0.0 alone: %v by IPv4, %v by IPv6", err4, err6)
 		}
 		if _, err := greet("[::1]:38090"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("a host port on ::1: %v, want a refusal, so that clients try 127.0.0.1", err)
+			t.Errorf("a host port on ::1: %v, want ECONNREFUSED, so that clients try 127.0.0.1", err)
 		}
 		began := time.Now()
 		if _, err := greet("[fd00:10:42::77]:80"); err == nil || time.Since(began) > 2*time.Second {
-			t.Errorf("an address that no pod has: %v after %v, want a refusal at once", err, time.Since(began))
+			t.Errorf("an address that no pod has: %v after %v, want an immediate rejection", err, time.Since(began))
 		}
 		return nil
 	})
 }
 
-// Linux ignores router advertisements once it forwards packets itself, unless it is told not to.
+// Linux ignores router advertisements once it forwards packets itself, unless it is configured not to.
 func TestRouterAdvertisementsWithForwarding(t *testing.T) {
 	within(t, netnstest.New(t, "machine"), func() error {
 		err := errors.Join(setIPv6("lo", "accept_ra", "1"), forwardIPv6())

@@ -96,7 +96,7 @@ func within(t *testing.T, path string, do func() error) {
 	}
 }
 
-// greeter answers each connection with the client's address.
+// greeter replies to each connection with the client's address.
 func greeter(t *testing.T, path, addr string) {
 	t.Helper()
 	within(t, path, func() error {
@@ -195,20 +195,20 @@ func TestHostPorts(t *testing.T) {
 	node := n.NodeAddrs()[0].String()
 	greetFrom(t, nsB, node+":28080")
 	if got := greetFrom(t, nsA, node+":28080"); got == a.String() {
-		t.Errorf("a pod reaches itself with its own source %s; the answer can't come back that way", got)
+		t.Errorf("a pod reaches itself with its own source %s; the reply can't come back that way", got)
 	}
 	if _, err := greet(node + ":28081"); err == nil {
-		t.Error("a port of 127.0.0.1 alone answers on another address")
+		t.Error("a port of 127.0.0.1 alone responds on another address")
 	}
 	if err := n.Detach(context.Background(), "a"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := greet("127.0.0.1:28080"); err == nil {
-		t.Error("the host port answers after Detach")
+		t.Error("the host port responds after Detach")
 	}
 }
 
-// A client that keeps its UDP socket is answered by the pod that has the port now, also if
+// A client that keeps its UDP socket is served by the pod that has the port now, also if
 // the old one's network goes last.
 func TestUDPHostPortFollowsItsPod(t *testing.T) {
 	n := start(t, testConfig(t))
@@ -223,15 +223,15 @@ func TestUDPHostPortFollowsItsPod(t *testing.T) {
 		resp := make([]byte, 16)
 		for range 5 { // "connection refused" is the response to an earlier request
 			asked++
-			question := strconv.Itoa(asked)
-			_, _ = client.Write([]byte(question))
+			requestID := strconv.Itoa(asked)
+			_, _ = client.Write([]byte(requestID))
 			_ = client.SetReadDeadline(time.Now().Add(time.Second))
 			for {
 				n, err := client.Read(resp)
 				if err != nil {
 					break
 				}
-				if name, ok := strings.CutSuffix(string(resp[:n]), " "+question); ok { // otherwise it is a late response
+				if name, ok := strings.CutSuffix(string(resp[:n]), " "+requestID); ok { // otherwise it is a late response
 					return name
 				}
 			}
@@ -244,18 +244,18 @@ func TestUDPHostPortFollowsItsPod(t *testing.T) {
 		echo(t, ns, ":53", name)
 		attach(t, n, name, ns, port)
 		if got := ask(); got != name {
-			t.Errorf("%s answers, want %s", got, name)
+			t.Errorf("%s responds, want %s", got, name)
 		}
 	}
 	if err := n.Detach(context.Background(), "one"); err != nil {
 		t.Fatal(err)
 	}
 	if got := ask(); got != "two" {
-		t.Errorf("after the first pod is gone %s answers, want two", got)
+		t.Errorf("after the first pod is gone %s responds, want two", got)
 	}
 }
 
-// echo answers each packet with a text and what was in the packet.
+// echo replies to each packet with a text and what was in the packet.
 func echo(t *testing.T, path, addr, text string) {
 	t.Helper()
 	within(t, path, func() error {
@@ -303,7 +303,7 @@ func TestUnknownClusterAddressesAreRejectedImmediately(t *testing.T) {
 		began := time.Now()
 		_, err := greet(netip.AddrPortFrom(r.Addr().Next().Next().Next(), 80).String())
 		if err == nil || time.Since(began) > 2*time.Second {
-			t.Errorf("%s: %v after %v, want a refusal at once", r, err, time.Since(began))
+			t.Errorf("%s: %v after %v, want an immediate rejection", r, err, time.Since(began))
 		}
 	}
 }
@@ -421,7 +421,7 @@ func TestIPAMNeverAllocatesAnAddressTwice(t *testing.T) {
 			a, ok := p.allocate()
 			switch {
 			case !ok && len(held) != 5:
-				t.Fatalf("says it is full with %d of 5 held", len(held))
+				t.Fatalf("reports that it is full with %d of 5 held", len(held))
 			case ok && (held[a] || a == nodeAddr(r) || !r.Contains(a) || a == netip.MustParseAddr("10.1.2.7") || a == r.Addr()):
 				t.Fatalf("gave %s; held %v", a, held)
 			case ok:

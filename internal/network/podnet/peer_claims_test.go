@@ -57,7 +57,7 @@ func TestAnOlderNodeCannotRedirectTheTrafficOfOthers(t *testing.T) {
 }
 
 func TestMultiHomedHostMaySendFromListedAddresses(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	run(t, b.path, "ip addr add 192.0.2.22/24 dev far")
 	n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{controlPlaneLabel: ""}}}
 	b.peer.Machine = netip.MustParseAddr("192.0.2.22")

@@ -14,10 +14,10 @@ import (
 )
 
 func TestTunnelPeersOfNodes(t *testing.T) {
-	node := func(name, pods, machine string, age int64) *v1.Node {
+	node := func(name, pods, hostIP string, age int64) *v1.Node {
 		n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Unix(1000-age, 0))}, Spec: v1.NodeSpec{PodCIDRs: strings.Fields(pods)}}
-		if machine != "" {
-			n.Annotations = map[string]string{HostAnnotation: machine}
+		if hostIP != "" {
+			n.Annotations = map[string]string{HostAnnotation: hostIP}
 		}
 		return n
 	}
@@ -32,8 +32,8 @@ func TestTunnelPeersOfNodes(t *testing.T) {
 		node("parrot", "10.42.4.0/24", "192.0.2.8", -1),
 		node("both", "10.42.3.0/24 fd00:10:42:3::/64", "192.0.2.7", 0),
 	}
-	peer := func(pods, machine string) Peer {
-		return Peer{Pods: netip.MustParsePrefix(pods), Machine: netip.MustParseAddr(machine)}
+	peer := func(pods, hostIP string) Peer {
+		return Peer{Pods: netip.MustParsePrefix(pods), Machine: netip.MustParseAddr(hostIP)}
 	}
 	both := peer("10.42.3.0/24", "192.0.2.7")
 	both.SecondPods = netip.MustParsePrefix("fd00:10:42:3::/64")
@@ -45,7 +45,7 @@ func TestTunnelPeersOfNodes(t *testing.T) {
 	if got, want := peersOf(nodes, own, server), []Peer{peer("10.42.0.0/24", "192.0.2.1"), peer("10.42.2.0/24", "192.0.2.3"), both, peer("10.42.4.0/24", "192.0.2.8")}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	// On the control plane's own machine, a node without the annotation can't be reached.
+	// On the control plane's own host, a node without the annotation can't be reached.
 	if got := peersOf(nodes[:1], own, netip.Addr{}); len(got) > 0 {
 		t.Errorf("got %v", got)
 	}

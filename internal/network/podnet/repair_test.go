@@ -17,7 +17,7 @@ import (
 // TestRemovedRoutesAreRestored simulates systemd-networkd removing routes from links that it matches, and `sysctl
 // --system` disabling forwarding.
 func TestRemovedRoutesAreRestored(t *testing.T) {
-	m, _ := machines(t, 1500)
+	m, _ := newHostPair(t, 1500)
 	nsA, _ := m.pod(t, "a")
 	_, b := m.pod(t, "b")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -38,7 +38,7 @@ func TestRemovedRoutesAreRestored(t *testing.T) {
 	} {
 		within(t, m.path, c.change)
 		for _, addr := range b {
-			awaitAnswer(t, nsA, netip.AddrPortFrom(addr, 80).String(), "without "+c.name)
+			awaitResponse(t, nsA, netip.AddrPortFrom(addr, 80).String(), "without "+c.name)
 		}
 	}
 	cancel()
@@ -49,7 +49,7 @@ func TestRemovedRoutesAreRestored(t *testing.T) {
 
 // TestRemovedRoutesToOtherNodesAreRestored checks the same for the tunnel links, which Peers maintains.
 func TestRemovedRoutesToOtherNodesAreRestored(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	a.sync(t, b.peer)
 	b.sync(t, a.peer)
 	nsA, _ := a.pod(t, "pod-a")
@@ -70,11 +70,11 @@ func TestRemovedRoutesToOtherNodesAreRestored(t *testing.T) {
 	}
 	a.sync(t, b.peer)
 	for _, addr := range podB {
-		awaitAnswer(t, nsA, netip.AddrPortFrom(addr, 80).String(), "without the routes of "+a.tunnel.name)
+		awaitResponse(t, nsA, netip.AddrPortFrom(addr, 80).String(), "without the routes of "+a.tunnel.name)
 	}
 }
 
-func awaitAnswer(t *testing.T, from, addr, when string) {
+func awaitResponse(t *testing.T, from, addr, when string) {
 	t.Helper()
 	var err error
 	for range 20 {
@@ -87,7 +87,7 @@ func awaitAnswer(t *testing.T, from, addr, when string) {
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	t.Fatalf("%s: no answer from %s: %v", when, addr, err)
+	t.Fatalf("%s: no response from %s: %v", when, addr, err)
 }
 
 func removeAddresses(link string) error {

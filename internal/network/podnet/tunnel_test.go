@@ -16,21 +16,21 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
-// machine simulates a node: a network namespace with one link to the test's other host.
-type machine struct {
+// testHost simulates a node: a network namespace with one link to the test's other host.
+type testHost struct {
 	path    string
 	network *Network
 	tunnel  *Tunnel
 	peer    Peer
 }
 
-// machines returns two hosts connected by a link with the given MTU.
-func machines(t *testing.T, mtu int) (a, b *machine) {
+// newHostPair returns two hosts connected by a link with the given MTU.
+func newHostPair(t *testing.T, mtu int) (a, b *testHost) {
 	t.Helper()
-	a, b = &machine{path: netnstest.New(t, "machine-a")}, &machine{path: netnstest.New(t, "machine-b")}
+	a, b = &testHost{path: netnstest.New(t, "machine-a")}, &testHost{path: netnstest.New(t, "machine-b")}
 	join(t, a.path, b.path, mtu)
 	base := dualConfig(t)
-	for i, m := range []*machine{a, b} {
+	for i, m := range []*testHost{a, b} {
 		c := base
 		c.ClusterID = []string{"aaaa", "bbbb"}[i] + base.ClusterID[4:]
 		c.StateDir += m.path[len(m.path)-1:]
@@ -99,13 +99,13 @@ func join(t *testing.T, a, b string, mtu int) {
 	}
 }
 
-func (m *machine) sync(t *testing.T, peers ...Peer) {
+func (m *testHost) sync(t *testing.T, peers ...Peer) {
 	t.Helper()
 	within(t, m.path, func() error { return m.tunnel.Sync(peers) })
 }
 
 // pod creates a pod on the host that responds on port 80 with the client's address.
-func (m *machine) pod(t *testing.T, name string, ports ...HostPort) (ns string, addrs []netip.Addr) {
+func (m *testHost) pod(t *testing.T, name string, ports ...HostPort) (ns string, addrs []netip.Addr) {
 	t.Helper()
 	ns = netnstest.New(t, name)
 	within(t, m.path, func() (err error) {
@@ -117,7 +117,7 @@ func (m *machine) pod(t *testing.T, name string, ports ...HostPort) (ns string, 
 }
 
 func TestPodsReachEachOtherAcrossNodes(t *testing.T) {
-	a, b := machines(t, 1400)
+	a, b := newHostPair(t, 1400)
 	a.sync(t, b.peer)
 	b.sync(t, a.peer)
 	nsA, podA := a.pod(t, "pod-a")
@@ -144,7 +144,7 @@ func TestPodsReachEachOtherAcrossNodes(t *testing.T) {
 
 // The hosts' IP family may change, and may differ from the pods'.
 func TestHostsReachEachOtherOverIPv6(t *testing.T) {
-	a, b := machines(t, 1400)
+	a, b := newHostPair(t, 1400)
 	a.sync(t, b.peer)
 	a.peer.Machine, b.peer.Machine = netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8::2")
 	a.sync(t, b.peer)
@@ -158,7 +158,7 @@ func TestHostsReachEachOtherOverIPv6(t *testing.T) {
 	}
 	greeter(t, b.path, "[2001:db8::2]:81")
 	if got := greetFrom(t, nsA, "[2001:db8::2]:81"); got != "2001:db8::1" {
-		t.Errorf("outside of the cluster a pod is seen as %s, want its machine's address", got)
+		t.Errorf("outside of the cluster a pod is seen as %s, want its host's address", got)
 	}
 	within(t, a.path, func() error {
 		link, err := netlink.LinkByName(a.tunnel.name)
@@ -171,7 +171,7 @@ func TestHostsReachEachOtherOverIPv6(t *testing.T) {
 
 // As nodes are added, moved and removed, the kernel's state matches the last Sync.
 func TestTunnelFollowsItsPeers(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	other := b.peer
 	other.Machine = netip.MustParseAddr("192.0.2.9")
 	third := Peer{Pods: netip.MustParsePrefix("10.255.7.0/24"), Machine: netip.MustParseAddr("192.0.2.3")}
@@ -209,7 +209,7 @@ func TestTunnelFollowsItsPeers(t *testing.T) {
 			return err
 		}
 		if linkExists(again.name) {
-			t.Error("a tunnel to nobody")
+			t.Error("a tunnel exists without peers")
 		}
 		return nil
 	})
@@ -226,7 +226,7 @@ func moveTo(link netlink.Link, path string) error {
 
 // A host process that connects to a node port on 127.0.0.1 may be served by a pod on another node.
 func TestLoopbackClientsReachOtherNodes(t *testing.T) {
-	a, b := machines(t, 1500)
+	a, b := newHostPair(t, 1500)
 	a.sync(t, b.peer)
 	b.sync(t, a.peer)
 	_, podB := b.pod(t, "pod-b")

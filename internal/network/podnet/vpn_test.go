@@ -13,7 +13,7 @@ import (
 )
 
 func TestPodsAreReachableDespiteVPNRoutingTable(t *testing.T) {
-	a, _ := machines(t, 1500)
+	a, _ := newHostPair(t, 1500)
 	nsA, _ := a.pod(t, "a")
 	_, podB := a.pod(t, "b")
 	run(t, a.path, "ip route add default via 192.0.2.2 table 52; ip -6 route add default via 2001:db8::2 table 52; ip rule add priority 5270 lookup 52; ip -6 rule add priority 5270 lookup 52")
@@ -34,7 +34,7 @@ func TestPodsAreReachableDespiteVPNRoutingTable(t *testing.T) {
 }
 
 func TestALaterRouteIntoTheRangeIsReportedAndKept(t *testing.T) {
-	a, _ := machines(t, 1500)
+	a, _ := newHostPair(t, 1500)
 	c := a.network.config
 	within(t, a.path, func() error { return Remove(c.ClusterID) })
 	run(t, a.path, "ip route add %s via 192.0.2.2", c.Subnets[0].Service)
@@ -44,12 +44,12 @@ func TestALaterRouteIntoTheRangeIsReportedAndKept(t *testing.T) {
 	}
 	within(t, a.path, func() error { return Remove(c.ClusterID) })
 	if routes := run(t, a.path, "ip route show %s", c.Subnets[0].Service); !strings.Contains(routes, "wire") {
-		t.Errorf("the other program's route is gone: %q", routes)
+		t.Errorf("the other process's route is gone: %q", routes)
 	}
 }
 
 func TestPodMTUFollowsTheHostUnlessItIsSet(t *testing.T) {
-	a, _ := machines(t, 1400)
+	a, _ := newHostPair(t, 1400)
 	run(t, a.path, "ip route add default via 192.0.2.2")
 	for setting, want := range map[int]int{0: 1400, 9000: 9000} {
 		a.network.config.MTU = setting
@@ -64,7 +64,7 @@ func TestPodMTUFollowsTheHostUnlessItIsSet(t *testing.T) {
 }
 
 func TestMSSOfRunningPodIsClampedWhenPathMTUShrinks(t *testing.T) {
-	a, outside := machines(t, 1500)
+	a, outside := newHostPair(t, 1500)
 	ns, _ := a.pod(t, "a")
 	run(t, a.path, "ip link set wire mtu 1300")
 	greeter(t, outside.path, ":80")

@@ -12,7 +12,7 @@ import (
 )
 
 // giveWireGuard ensures that the host has WireGuard, from the kernel or from wireguard-go, which behaves the same.
-func (m *machine) giveWireGuard(t *testing.T) {
+func (m *testHost) giveWireGuard(t *testing.T) {
 	t.Helper()
 	name, kernel := m.tunnel.wireguard.name, false
 	within(t, m.path, func() error {
@@ -47,7 +47,7 @@ func (m *machine) giveWireGuard(t *testing.T) {
 }
 
 // sent returns the number of packets that the host has sent by a link.
-func (m *machine) sent(t *testing.T, link string) (packets uint64) {
+func (m *testHost) sent(t *testing.T, link string) (packets uint64) {
 	t.Helper()
 	within(t, m.path, func() error {
 		l, err := netlink.LinkByName(link)
@@ -62,14 +62,14 @@ func (m *machine) sent(t *testing.T, link string) (packets uint64) {
 func TestPacketsBetweenNodesAreEncrypted(t *testing.T) {
 	for family, addrs := range map[string][2]string{"IPv4": {"192.0.2.1", "192.0.2.2"}, "IPv6": {"2001:db8::1", "2001:db8::2"}} {
 		t.Run("Over"+family, func(t *testing.T) {
-			a, b := machines(t, 1400)
+			a, b := newHostPair(t, 1400)
 			a.peer.Machine, b.peer.Machine = netip.MustParseAddr(addrs[0]), netip.MustParseAddr(addrs[1])
 			encrypted(t, a, b)
 		})
 	}
 }
 
-func encrypted(t *testing.T, a, b *machine) {
+func encrypted(t *testing.T, a, b *testHost) {
 	t.Helper()
 	a.giveWireGuard(t)
 	b.giveWireGuard(t)
@@ -97,7 +97,7 @@ func encrypted(t *testing.T, a, b *machine) {
 	}
 	reach(false) // neither knows the other's key
 
-	for _, m := range []*machine{a, b} {
+	for _, m := range []*testHost{a, b} {
 		e := m.tunnel.Encryption()
 		if m.peer.Key = e.Key; e.Key == (wgtypes.Key{}) {
 			t.Fatalf("no key: %v", e.Missing)
@@ -112,7 +112,7 @@ func encrypted(t *testing.T, a, b *machine) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the machines don't answer each other by the encrypted link")
+			t.Fatal("the hosts can't reach each other over the encrypted link")
 		}
 	}
 	reach(true)

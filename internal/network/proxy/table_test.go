@@ -103,7 +103,7 @@ func localOnly(s *v1.Service) { s.Spec.ExternalTrafficPolicy = v1.ServiceExterna
 func overUDP(s *v1.Service)   { s.Spec.Ports[0].Protocol = v1.ProtocolUDP }
 func sticky(s *v1.Service)    { s.Spec.SessionAffinity = v1.ServiceAffinityClientIP }
 
-// seen counts which servers answer a client that asks n times.
+// seen counts which servers respond to a client that asks n times.
 func (t *tables) seen(n int, from, addr string) map[string]int {
 	t.Helper()
 	responses := map[string]int{}
@@ -125,7 +125,7 @@ func (t *tables) sees(from, addr, want string) {
 	}
 }
 
-func (t *tables) refuses(from, addr string) {
+func (t *tables) expectRefused(from, addr string) {
 	t.Helper()
 	if _, _, err := netnstest.Ask(from, addr); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("%s: %v, want refused", addr, err)
@@ -136,7 +136,7 @@ func (t *tables) drops(from, addr string) {
 	t.Helper()
 	_, _, err := netnstest.Ask(from, addr)
 	if timeout := (net.Error)(nil); !errors.As(err, &timeout) || !timeout.Timeout() {
-		t.Errorf("%s: %v, want no answer", addr, err)
+		t.Errorf("%s: %v, want no response", addr, err)
 	}
 }
 
@@ -161,9 +161,9 @@ func TestClusterAddresses(t *testing.T) {
 	for _, from := range []string{client, w.Path, w.Outside} {
 		w.put(service("s", "10.43.0.1"))
 		w.put(service("s6", "fd00:43::1"))
-		w.refuses(from, "10.43.0.1:80")
+		w.expectRefused(from, "10.43.0.1:80")
 		if from != w.Outside {
-			w.refuses(from, "[fd00:43::1]:80")
+			w.expectRefused(from, "[fd00:43::1]:80")
 		}
 	}
 }
@@ -199,9 +199,9 @@ func TestNodePorts(t *testing.T) {
 	w.sees(w.Path, "192.0.2.1:30080", "a sees 10.42.0.1")
 
 	w.put(service("s", "10.43.0.1", nodePort))
-	w.refuses(w.Outside, "192.0.2.1:30080")
+	w.expectRefused(w.Outside, "192.0.2.1:30080")
 	w.remove("s")
-	w.refuses(w.Outside, "192.0.2.1:30080")
+	w.expectRefused(w.Outside, "192.0.2.1:30080")
 }
 
 func balancer(ranges ...string) func(*v1.Service) {
@@ -218,7 +218,7 @@ func TestLoadBalancers(t *testing.T) {
 	for _, addr := range []string{"192.0.2.1:80", "198.51.100.9:80"} {
 		w.sees(w.Outside, addr, "a sees 10.42.0.1")
 	}
-	w.refuses(w.Path, "127.0.0.1:80") // loopback is left to host processes
+	w.expectRefused(w.Path, "127.0.0.1:80") // loopback is left to host processes
 	w.put(service("s", "10.43.0.1", balancer("192.0.2.100/32")), netnstest.PodAddr(0))
 	w.sees(w.Outside, "192.0.2.1:80", "a sees 10.42.0.1")
 	w.put(service("s", "10.43.0.1", balancer("203.0.113.0/24")), netnstest.PodAddr(0))
@@ -243,7 +243,7 @@ func TestSessionAffinity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := w.seen(100, client, "10.43.0.1:80"); got[first] != 100 { // at once: the kernel keeps what a rule deletes for a second
+	if got := w.seen(100, client, "10.43.0.1:80"); got[first] != 100 { // immediately: the kernel keeps what a rule deletes for a second
 		t.Errorf("a client of %s was sent to %v", first, got)
 	}
 	w.put(service("s", "10.43.0.1", sticky), netnstest.PodAddr(0), netnstest.PodAddr(1), netnstest.PodAddr(2))

@@ -11,7 +11,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// The hierarchies here are plain folders: what is tested is which files get what.
+// The hierarchies here are plain directories: what is tested is which files get what.
 
 func TestV1(t *testing.T) {
 	root := t.TempDir()

@@ -112,7 +112,7 @@ func TestEnvironment(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, reported := env.Map()["CART_DB_SERVICE_HOST"]; reported || env.Map()["KUBERNETES_SERVICE_HOST"] == "" {
-		t.Error("without service links a pod is told of the API server alone")
+		t.Error("without service links a pod gets only the API server's variables")
 	}
 }
 
@@ -195,7 +195,7 @@ func TestResolver(t *testing.T) {
 	}
 }
 
-// TestLoopbackResolver checks that a pod with a network of its own asks no server on the node's links or
+// TestLoopbackResolver checks that a pod with its own network asks no server on the node's links or
 // loopback addresses.
 func TestLoopbackResolver(t *testing.T) {
 	node := testNode()
@@ -320,7 +320,7 @@ func TestResourcesOfThePod(t *testing.T) {
 	own.Resources.Limits = v1.ResourceList{v1.ResourceCPU: resource.MustParse("1")}
 	own.Resources.Requests = v1.ResourceList{v1.ResourceMemory: resource.MustParse("1Gi")}
 	if got := Resources(pod, own, testNode()); got.CpuQuota != 100_000 || got.CpuShares != 1024 || got.MemoryLimitInBytes != 3<<30 {
-		t.Errorf("with a CPU limit of its own: %v", got)
+		t.Errorf("with its own CPU limit: %v", got)
 	}
 	if got := Resources(pod, open, testNode()); got.CpuQuota != 200_000 || got.CpuShares != 2048 || got.MemoryLimitInBytes != 3<<30 {
 		t.Errorf("without limits: %v", got)
@@ -337,11 +337,11 @@ func TestRunAsNonRoot(t *testing.T) {
 		image ImageUser
 		want  string
 	}{
-		"image runs as root":   {nil, ImageUser{UID: ptr(int64(0))}, "container has runAsNonRoot and image will run as root"},
-		"image names a user":   {nil, ImageUser{Name: "www"}, "container has runAsNonRoot and image has non-numeric user (www), cannot verify user is non-root"},
-		"the pod says root":    {ptr(int64(0)), ImageUser{UID: ptr(int64(7))}, "container's runAsUser breaks non-root policy"},
-		"the pod says another": {ptr(int64(7)), ImageUser{UID: ptr(int64(0))}, ""},
-		"image has a number":   {nil, ImageUser{UID: ptr(int64(7))}, ""},
+		"image runs as root":        {nil, ImageUser{UID: ptr(int64(0))}, "container has runAsNonRoot and image will run as root"},
+		"image names a user":        {nil, ImageUser{Name: "www"}, "container has runAsNonRoot and image has non-numeric user (www), cannot verify user is non-root"},
+		"the pod specifies root":    {ptr(int64(0)), ImageUser{UID: ptr(int64(7))}, "container's runAsUser breaks non-root policy"},
+		"the pod specifies another": {ptr(int64(7)), ImageUser{UID: ptr(int64(0))}, ""},
+		"image has a number":        {nil, ImageUser{UID: ptr(int64(7))}, ""},
 	} {
 		pod := testPod()
 		pod.Spec.SecurityContext = &v1.PodSecurityContext{RunAsNonRoot: ptr(true), RunAsUser: c.user}

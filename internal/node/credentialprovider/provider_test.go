@@ -22,7 +22,7 @@ providers:
   env: [{name: PASSWORD, value: secret}]
 `
 
-// binary writes a provider that counts its runs and answers with the given cache fields.
+// binary writes a provider that counts its runs and responds with the given cache fields.
 func binary(t *testing.T, cacheFields string) (config, binDir string, runs func() int) {
 	t.Helper()
 	dir := t.TempDir()

@@ -165,7 +165,7 @@ func (r *rig) donglesOf(t *testing.T, pod, container string) string {
 }
 
 // TestAllocation checks that pods get devices of a plugin, also after the plugin or the agent was
-// restarted, and that the devices of ended pods are free.
+// restarted, and that the devices of terminated pods are free.
 func TestAllocation(t *testing.T) {
 	dir, err := os.MkdirTemp("", "dp") // short: a socket's path has 107 characters at most
 	if err != nil {
@@ -213,6 +213,6 @@ func TestAllocation(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := r.donglesOf(t, "two", "c0"); got != "a,b" {
-		t.Errorf("once the other pod has ended: %q", got)
+		t.Errorf("once the other pod has terminated: %q", got)
 	}
 }

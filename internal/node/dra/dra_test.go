@@ -47,7 +47,7 @@ type testDriver struct {
 	calls []string
 }
 
-// serve runs the driver until the test or the returned function ends it.
+// serve runs the driver until the test or the returned function stops it.
 func (d *testDriver) serve(t *testing.T, registry, socket string) (stop func()) {
 	t.Helper()
 	d.endpoint = filepath.Join(registry, socket)
@@ -373,7 +373,7 @@ func TestUpdateOfADriver(t *testing.T) {
 	eventually(t, "the slices of an instance that never responds are deleted too", func() bool { return len(deleted) > 0 })
 }
 
-// TestHealth checks what the status of a container says of its devices, until the driver's word is
+// TestHealth checks what the status of a container reports about its devices, until the driver's report is
 // outdated.
 func TestHealth(t *testing.T) {
 	dir := shortDir(t)

@@ -24,7 +24,7 @@ var now = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 
 const mi = 1 << 20
 
-// pod uses memory beside its request (both in MiB).
+// pod returns a pod with a memory usage and request (both in MiB).
 func pod(uid string, used, requested int64, priority int32) Pod {
 	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{UID: types.UID(uid)}, Spec: v1.PodSpec{Priority: &priority, Containers: []v1.Container{{Name: "c"}}}}
 	if requested > 0 {
@@ -64,7 +64,7 @@ func TestDecide(t *testing.T) {
 		"low, pods unknown": {Input{Thresholds: DefaultThresholds(false), Signals: low(MemoryAvailable, 99*mi, 1000*mi)}, "MemoryPressure measure"},
 		"low": {Input{Thresholds: DefaultThresholds(false), Signals: low(MemoryAvailable, 99*mi, 1000*mi), Measured: true, Pods: []Pod{static, pod("a", 300, 100, 0)}},
 			"MemoryPressure evict a 1s: The node was low on resource: memory. Threshold quantity: 100Mi, available: 99Mi. Container c was using 300Mi, request is 100Mi, has larger consumption of memory. "},
-		"nobody to evict":    {Input{Thresholds: DefaultThresholds(false), Signals: low(MemoryAvailable, 1, 1000*mi), Measured: true, Pods: []Pod{static}}, "MemoryPressure"},
+		"no pod to evict":    {Input{Thresholds: DefaultThresholds(false), Signals: low(MemoryAvailable, 1, 1000*mi), Measured: true, Pods: []Pod{static}}, "MemoryPressure"},
 		"disk, first images": {Input{Thresholds: DefaultThresholds(false), Signals: low(NodeFSAvailable, 9, 100), Measured: true, Pods: []Pod{pod("a", 1, 0, 0)}}, "DiskPressure reclaim"},
 		"inodes, then pods": {Input{Thresholds: DefaultThresholds(false), Signals: low(NodeFSInodesFree, 4, 100), Measured: true, Reclaimed: true, Pods: []Pod{pod("a", 1, 0, 0)}},
 			"DiskPressure evict a 1s: The node was low on resource: inodes. Threshold quantity: 5, available: 4. "},
@@ -235,11 +235,11 @@ func TestParse(t *testing.T) {
 		want   []string
 		errors []string
 	}{
-		"nothing said":        {in: Options{}, want: []string{"memory.available<104857600", "nodefs.available<100", "nodefs.inodesFree<50"}},
-		"images apart":        {in: Options{SeparateImageFS: true}, want: []string{"memory.available<104857600", "nodefs.available<100", "nodefs.inodesFree<50", "imagefs.available<150", "imagefs.inodesFree<50"}},
-		"hard replaces all":   {in: Options{Hard: m{"pid.available": "7"}}, want: []string{"pid.available<7"}},
-		"hard beside the old": {in: Options{Hard: m{"nodefs.available": "2.5%"}, KeepDefaults: true}, want: []string{"memory.available<104857600", "nodefs.available<25", "nodefs.inodesFree<50"}},
-		"switched off":        {in: Options{Hard: m{"memory.available": "0%"}}, want: nil},
+		"unspecified":             {in: Options{}, want: []string{"memory.available<104857600", "nodefs.available<100", "nodefs.inodesFree<50"}},
+		"images apart":            {in: Options{SeparateImageFS: true}, want: []string{"memory.available<104857600", "nodefs.available<100", "nodefs.inodesFree<50", "imagefs.available<150", "imagefs.inodesFree<50"}},
+		"hard replaces all":       {in: Options{Hard: m{"pid.available": "7"}}, want: []string{"pid.available<7"}},
+		"hard alongside defaults": {in: Options{Hard: m{"nodefs.available": "2.5%"}, KeepDefaults: true}, want: []string{"memory.available<104857600", "nodefs.available<25", "nodefs.inodesFree<50"}},
+		"switched off":            {in: Options{Hard: m{"memory.available": "0%"}}, want: nil},
 		"soft": {in: Options{Hard: m{"memory.available": "1"}, Soft: m{"memory.available": "2"}, SoftGrace: m{"memory.available": "1m30s"}, MinReclaim: m{"memory.available": "10%"}},
 			want: []string{"memory.available<1 +100", "memory.available<2 for 1m30s +100"}},
 		"wrong": {

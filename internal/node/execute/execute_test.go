@@ -103,7 +103,7 @@ func TestPullReportsErrorFromValidCredentials(t *testing.T) {
 	}
 }
 
-// brokenRuntime can't start containers. The pod's end is noticed before it answers.
+// brokenRuntime can't start containers. The pod's end is noticed before it responds.
 type brokenRuntime struct {
 	cri.Runtime
 	noticed context.CancelFunc

@@ -34,11 +34,11 @@ func TestObserve(t *testing.T) {
 		t.Error(diff)
 	}
 	if again := h.AddEnded(want[1]); again != nil {
-		t.Errorf("told twice: %v", again)
+		t.Errorf("recorded twice: %v", again)
 	}
 }
 
-// TestFiles: what was told is there after a restart, whatever a crash tore.
+// TestFiles: what was recorded is there after a restart, whatever a crash tore.
 func TestFiles(t *testing.T) {
 	dir := t.TempDir()
 	f, err := Open(dir)
@@ -46,7 +46,7 @@ func TestFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	var h History
-	say := func(f *Files, second int, states ...Span) {
+	record := func(f *Files, second int, states ...Span) {
 		t.Helper()
 		entries := []podlife.LogEntry{{At: at(second), What: fmt.Sprint("turn ", second)}}
 		h.Add(entries)
@@ -55,8 +55,8 @@ func TestFiles(t *testing.T) {
 		}
 	}
 	pull, run := Span{Kind: Pull, ID: "pull"}, Span{Kind: Run, ID: "run"}
-	say(f, 1, pull)
-	say(f, 2, run)
+	record(f, 1, pull)
+	record(f, 2, run)
 	torn, err := os.OpenFile(filepath.Join(dir, "u.history"), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestFiles(t *testing.T) {
 		t.Error(diff)
 	}
 	h = stored[0].History
-	say(f, 3, run)
+	record(f, 3, run)
 	if err := f.MarkDeleted("u", at(4)); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cluster returns the directories of a new cluster on a machine whose root directory is root.
+// cluster returns the directories of a new cluster on a host whose root directory is root.
 func cluster(t *testing.T, root string) Dirs {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -85,7 +85,7 @@ func TestAKubeletIsLeftAlone(t *testing.T) {
 	}
 	d := cluster(t, root)
 	if err := d.Provide(); !errors.Is(err, ErrTaken) {
-		t.Errorf("beside a kubelet: %v", err)
+		t.Errorf("alongside a kubelet: %v", err)
 	}
 	if err := d.Remove(); err != nil {
 		t.Error(err)
@@ -99,7 +99,7 @@ func TestAKubeletIsLeftAlone(t *testing.T) {
 }
 
 // TestDriversOfASecondClusterMount checks that mounts that a CSI driver makes in its container appear on the node
-// also in a cluster that doesn't provide the directories, on a machine whose mounts are not shared.
+// also in a cluster that doesn't provide the directories, on a host whose mounts are not shared.
 func TestDriversOfASecondClusterMount(t *testing.T) {
 	d := cluster(t, t.TempDir())
 	data, container := filepath.Dir(d.Pods), t.TempDir()

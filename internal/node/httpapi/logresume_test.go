@@ -9,7 +9,7 @@ import (
 )
 
 // TestShortCommandIsPrintedOnce makes the requests of `kubectl run --attach` (kubectl 1.37) for a
-// command that ends before kubectl can attach to it.
+// command that exits before kubectl can attach to it.
 func TestShortCommandIsPrintedOnce(t *testing.T) {
 	for time.Now().Nanosecond() > int(500*time.Millisecond) { // all of this must happen within one second
 		time.Sleep(10 * time.Millisecond)
@@ -26,7 +26,7 @@ func TestShortCommandIsPrintedOnce(t *testing.T) {
 		t.Errorf("a read since this second that follows no attach: %q", body)
 	}
 	if code, body := r.get("/attach/ns/p/c?output=1"); code == 200 {
-		t.Errorf("attached to a container that has ended: %s", body)
+		t.Errorf("attached to a container that has exited: %s", body)
 	}
 	if code, body := r.get(since); code != 200 || body != "" {
 		t.Errorf("the output is sent again: %d %q", code, body)

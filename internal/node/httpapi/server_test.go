@@ -97,7 +97,7 @@ type rig struct {
 	podLogs string
 	// nodeLogs is the directory served at /logs/.
 	nodeLogs string
-	// denied are subresources that Authorize refuses; asked is what it was asked.
+	// denied are subresources that Authorize denies; asked is what it was asked.
 	denied map[string]bool
 	asked  []string
 }

@@ -111,7 +111,7 @@ func TestCollect(t *testing.T) {
 		t.Error(diff)
 	}
 	if freed, err := c.RemoveUnused(context.Background()); freed != 0 || err != nil {
-		t.Errorf("nothing is left, and nobody complains: freed %d, %v", freed, err)
+		t.Errorf("nothing is left, and no error is reported: freed %d, %v", freed, err)
 	}
 	if diff := cmp.Diff([]string{"FreeDiskSpaceFailed", "FreeDiskSpaceFailed"}, reports); diff != "" {
 		t.Error(diff)

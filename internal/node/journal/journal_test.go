@@ -77,7 +77,7 @@ func TestTornFiles(t *testing.T) {
 	}
 	got, err := open(t, dir).Load()
 	if err == nil {
-		t.Error("nothing said about the broken files")
+		t.Error("nothing reported about the broken files")
 	}
 	if _, ok := got["good"]; !ok || len(got) != 1 {
 		t.Errorf("got %v", got)

@@ -22,7 +22,7 @@ func TestDirOf(t *testing.T) {
 				want = "/data/storage/pvc-1"
 			}
 			if got := dirOf(volume, other, "/data/storage"); got != want {
-				t.Errorf("volume of %s on %s: folder %q, want %q", node.Name, other.Name, got, want)
+				t.Errorf("volume of %s on %s: directory %q, want %q", node.Name, other.Name, got, want)
 			}
 		}
 	}

@@ -152,7 +152,7 @@ func TestWindowGrowsInABurst(t *testing.T) {
 	p := pendingStatus{object: &v1.Pod{}, status: v1.PodStatus{HostIP: "1.1.1.1"}, unsentSince: now}
 	for others, want := range map[int]time.Duration{0: 250 * time.Millisecond, 15: time.Second, 500: 3 * time.Second} {
 		if got := p.delay(now, others); got != want {
-			t.Errorf("beside %d pods the status waits %s, want %s", others, got, want)
+			t.Errorf("with %d other pods the status waits %s, want %s", others, got, want)
 		}
 	}
 	if p.status.Phase = v1.PodRunning; p.delay(now, 500) != 0 {

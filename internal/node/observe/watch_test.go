@@ -17,7 +17,7 @@ func TestFingerprintChangesWhenWholePodStops(t *testing.T) {
 	for i := range 10_000 {
 		sandbox, container := fmt.Sprintf("%064x", 2*i), fmt.Sprintf("%064x", 2*i+1)
 		if hash(sandbox, ready)+hash(container, running) == hash(sandbox, notReady)+hash(container, exited) {
-			t.Fatalf("of %s and %s nothing is told", sandbox, container)
+			t.Fatalf("nothing was reported for %s and %s", sandbox, container)
 		}
 	}
 }

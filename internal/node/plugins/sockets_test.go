@@ -10,7 +10,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// TestSocketsAreFoundWithoutInotify has a watcher that can't watch, as on a machine whose inotify instances are used up.
+// TestSocketsAreFoundWithoutInotify has a watcher that can't watch, as on a host whose inotify instances are used up.
 func TestSocketsAreFoundWithoutInotify(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "plugin.sock")

@@ -12,12 +12,12 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// world is a node that behaves: it carries out what Decide asks for, at once or
-// when it is told to, and shows the result as observations.
+// world is a node that behaves: it carries out what Decide asks for, immediately or
+// on demand, and shows the result as observations.
 type world struct {
 	pod    *v1.Pod
 	want   Desired
-	noRoom string // why resizes are refused
+	noRoom string // why resizes are rejected
 	seen   Observed
 	memory Memory
 	policy Policy
@@ -106,7 +106,7 @@ func (w *world) settle() {
 			return
 		}
 	}
-	panic("the machine does not settle:\n" + tail(w.log.String()))
+	panic("the state machine does not settle:\n" + tail(w.log.String()))
 }
 
 func (w *world) doable() []string {

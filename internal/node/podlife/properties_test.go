@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// TestProperties lets anything happen to random pods and holds the machine to
+// TestProperties lets anything happen to random pods and holds the state machine to
 // what must be true whatever happens.
 func TestProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -30,7 +30,7 @@ func TestProperties(t *testing.T) {
 type harness struct {
 	*world
 	t                *rapid.T
-	done             map[string]bool // containers that have ended at least once
+	done             map[string]bool // containers that have exited at least once
 	end              *TerminalStatus
 	stopBy           time.Time
 	stopped          bool
@@ -298,10 +298,10 @@ func (h *harness) checkSticky(m Memory) {
 }
 
 // checkFixedPoint: deciding again with nothing new asks for nothing new, and a
-// machine with nothing under way says what it waits for.
+// state machine with nothing under way reports what it waits for.
 func (h *harness) checkFixedPoint() {
 	if len(h.outcomes) > 0 || h.forgot {
-		return // a cancelled action ended at once, which is news; or nothing is left
+		return // a cancelled action finished immediately, which is news; or nothing is left
 	}
 	again := h.decide()
 	if len(again.Actions) > 0 || len(again.Events) > 0 || len(again.Log) > 0 {
@@ -316,7 +316,7 @@ func (h *harness) checkFixedPoint() {
 	}
 }
 
-// converge: once the world behaves, the machine gets where it should.
+// converge: once the world behaves, the state machine gets where it should.
 func (h *harness) converge() {
 	h.fails = map[string]string{}
 	for range 300 {

@@ -15,15 +15,15 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var update = flag.Bool("update", false, "write what the machine does into testdata/*.txt")
+var update = flag.Bool("update", false, "write what the state machine does into testdata/*.txt")
 
 // TestScripts runs the lifecycles of testdata/*.txt. A script is a list of
-// commands, each followed by ---- and what it makes the machine do:
+// commands, each followed by ---- and what it makes the state machine do:
 //
 //	pod              a pod (YAML follows) arrives at the node
 //	edit             its spec is replaced
 //	tick 10s         time passes
-//	exit app 1       the process of a container ends
+//	exit app 1       the process of a container exits
 //	ignore app       the container ignores TERM
 //	room [WHY NONE]  the node has room for resizes, or none
 //	probe app Liveness Failure 3/3 no answer
@@ -62,7 +62,7 @@ func TestScripts(t *testing.T) {
 // runScript returns the script with the output that its commands give now.
 func runScript(t *testing.T, script string) string {
 	var out strings.Builder
-	w := newWorld(nil) // commands before `pod` say how the node behaves
+	w := newWorld(nil) // commands before `pod` specify how the node behaves
 	for _, block := range strings.Split(strings.TrimRight(script, "\n"), "\n\n") {
 		command, _, _ := strings.Cut(block, "\n----")
 		var lines []string

@@ -110,7 +110,7 @@ func TestListAndGet(t *testing.T) {
 	}
 }
 
-// TestStartingNode checks that clients are not told of a part of the pods as if it were all of them.
+// TestStartingNode checks that clients do not receive a partial pod list as if it were complete.
 func TestStartingNode(t *testing.T) {
 	n := &node{}
 	n.starting.Store(true)
@@ -186,6 +186,6 @@ func TestRateLimit(t *testing.T) {
 		}
 	}
 	if count == 0 || count > cap(rejected)-requestBurst {
-		t.Errorf("%d of %d requests at once were refused", count, cap(rejected))
+		t.Errorf("%d of %d concurrent requests were rejected", count, cap(rejected))
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // TestLostContainerKeepsItsReportedTermination checks that the API's exit code stays when the node has lost its
-// record of a pod that has ended.
+// record of a pod that has terminated.
 func TestLostContainerKeepsItsReportedTermination(t *testing.T) {
 	ended := v1.ContainerStatus{Name: "c", State: v1.ContainerState{Terminated: &v1.ContainerStateTerminated{ExitCode: 5, Reason: "Error"}}}
 	pod := &v1.Pod{

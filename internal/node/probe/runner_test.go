@@ -159,7 +159,7 @@ func TestExecProbe(t *testing.T) {
 	}
 }
 
-// TestRunner: many probes at once, more than may be in flight, all are made and reported; a pod that is gone is left alone.
+// TestRunner: many concurrent probes, more than may be in flight, all are made and reported; a pod that is gone is left alone.
 func TestRunner(t *testing.T) {
 	const pods = 50
 	r, err := New(Config{MaxInFlight: 3, Executor: executor(func(q *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
@@ -201,7 +201,7 @@ func TestRunner(t *testing.T) {
 	}
 }
 
-// TestHangingProbesDelayNoOthers: a node full of servers that take connections and say nothing.
+// TestHangingProbesDelayNoOthers: a node full of servers that accept connections and never respond.
 func TestHangingProbesDelayNoOthers(t *testing.T) {
 	hang := make(chan struct{})
 	r, err := New(Config{Executor: executor(func(q *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
@@ -233,7 +233,7 @@ func TestHangingProbesDelayNoOthers(t *testing.T) {
 			t.Errorf("first of all: %+v", result)
 		}
 	case <-time.After(20 * time.Second):
-		t.Fatal("the one that answers is not asked")
+		t.Fatal("the responsive container is not probed")
 	}
 }
 

@@ -25,7 +25,7 @@ func podOf(c v1.Container) *v1.Pod {
 	return &v1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "u"}, Spec: v1.PodSpec{Containers: []v1.Container{c}}}
 }
 
-// script runs one container on a fake clock: outcome says how the n-th attempt of a kind ends. It returns what happened.
+// script runs one container on a fake clock: outcome gives the result of the n-th attempt of a kind. It returns what happened.
 func script(opts Options, pod *v1.Pod, until time.Duration, outcome func(kind Kind, n int) Verdict) []string {
 	s, now := newSchedule(opts), epoch
 	started := pod.Spec.Containers[0].StartupProbe == nil
@@ -176,7 +176,7 @@ func TestScheduleProperties(t *testing.T) {
 						t.Fatalf("%s while started is %v", e.kind, c.Started)
 					}
 					if c.Stopping && e.kind != Readiness {
-						t.Fatalf("%s of a pod that ends", e.kind)
+						t.Fatalf("%s of a terminating pod", e.kind)
 					}
 					if before := lastCounted[e.key]; !e.due.Before(e.nextRegular) && !before.IsZero() && e.due.Sub(before) < period(e.probe) {
 						t.Fatalf("%s %v after the last", e.kind, e.due.Sub(before))
@@ -186,7 +186,7 @@ func TestScheduleProperties(t *testing.T) {
 					}
 					for _, other := range flying {
 						if other.key == e.key && !other.removed {
-							t.Fatalf("two attempts of %v at once", e.key)
+							t.Fatalf("two concurrent attempts of %v", e.key)
 						}
 					}
 					flying = append(flying, e)
@@ -196,12 +196,12 @@ func TestScheduleProperties(t *testing.T) {
 		}
 		s.sync(pod, nil, now)
 		if _, ok := s.next(); ok || len(s.entries) != 0 || len(s.byPod) != 0 {
-			t.Fatal("something is left of a pod that ended")
+			t.Fatal("something is left of a terminated pod")
 		}
 	})
 }
 
-// checkVerdict: the verdict is what the last run of the needed length says.
+// checkVerdict: the verdict is what the last run of the needed length reports.
 func checkVerdict(t *rapid.T, e *probeState, outcomes []Verdict) {
 	want, run := Unknown, 0
 	for i, v := range outcomes {

@@ -16,7 +16,7 @@ func TestTheReasonForARejectedRegistrationIsKept(t *testing.T) {
 	client.PrependReactor("create", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(v1.Resource("nodes"), "n1", errors.New("its pod CIDR is taken"))
 	})
-	r, err := New(Config{Name: "n1", Client: client, Runtime: &fakeRuntime{}, DataDir: t.TempDir(), Root: machineFiles})
+	r, err := New(Config{Name: "n1", Client: client, Runtime: &fakeRuntime{}, DataDir: t.TempDir(), Root: hostFiles})
 	if err != nil {
 		t.Fatal(err)
 	}

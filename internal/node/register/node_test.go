@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/node/evict"
 )
 
-var machineFiles = fstest.MapFS{
+var hostFiles = fstest.MapFS{
 	"proc/meminfo":                   {Data: []byte("MemTotal:        4000000 kB\nMemFree: 1 kB\nSwapTotal:  1000 kB\nHugePages_Total:  3\n")},
 	"etc/machine-id":                 {Data: []byte("abc\n")},
 	"proc/sys/kernel/random/boot_id": {Data: []byte("boot\n")},
@@ -27,7 +27,7 @@ var machineFiles = fstest.MapFS{
 }
 
 func TestReadMachine(t *testing.T) {
-	m, err := ReadMachine(machineFiles, t.TempDir())
+	m, err := ReadMachine(hostFiles, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func reserve() Reserve {
 	return Reserve{EvictionMemory: evict.Amount{Quantity: resource.MustParse("100Mi")}, EvictionDisk: evict.Amount{Fraction: 0.10}}
 }
 
-// The disk's size has the same format in capacity and allocatable, in which programs compare them.
+// The disk's size has the same format in capacity and allocatable, in which clients compare them.
 func TestEphemeralStorageQuantityFormat(t *testing.T) {
 	capacity := capacityOf(State{}, Machine{DiskBytes: 100 << 30})
 	allocatable := allocatableOf(capacity, reserve())
@@ -194,12 +194,12 @@ func TestTransitions(t *testing.T) {
 		before, now *v1.Node
 		want        []string
 	}{
-		"first, still starting": {nil, node(), healthy},
-		"first, at once ready":  {nil, node(v1.NodeReady), append(slices.Clone(healthy), "NodeReady")},
-		"nothing turned":        {node(v1.NodeReady), node(v1.NodeReady), nil},
-		"gets ready":            {node(), node(v1.NodeReady), []string{"NodeReady"}},
-		"short of disk":         {node(v1.NodeReady), node(v1.NodeReady, v1.NodeDiskPressure), []string{"NodeHasDiskPressure"}},
-		"goes down":             {node(v1.NodeReady, v1.NodeMemoryPressure), node(), []string{"NodeHasSufficientMemory", "NodeNotReady"}},
+		"first, still starting":    {nil, node(), healthy},
+		"first, immediately ready": {nil, node(v1.NodeReady), append(slices.Clone(healthy), "NodeReady")},
+		"nothing turned":           {node(v1.NodeReady), node(v1.NodeReady), nil},
+		"gets ready":               {node(), node(v1.NodeReady), []string{"NodeReady"}},
+		"short of disk":            {node(v1.NodeReady), node(v1.NodeReady, v1.NodeDiskPressure), []string{"NodeHasDiskPressure"}},
+		"goes down":                {node(v1.NodeReady, v1.NodeMemoryPressure), node(), []string{"NodeHasSufficientMemory", "NodeNotReady"}},
 	} {
 		if got := transitions(tc.before, tc.now); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)

@@ -33,7 +33,7 @@ func (f *fakeRuntime) Status(ctx context.Context, _ *runtimeapi.StatusRequest) (
 func start(t *testing.T, client *fake.Clientset, runtime Runtime) *Registrar {
 	t.Helper()
 	r, err := New(Config{
-		Name: "n1", Client: client, Runtime: runtime, DataDir: t.TempDir(), Root: machineFiles, Port: 10250, Version: "v1.37.2", Reserve: reserve(),
+		Name: "n1", Client: client, Runtime: runtime, DataDir: t.TempDir(), Root: hostFiles, Port: 10250, Version: "v1.37.2", Reserve: reserve(),
 		RuntimeTimeout: 100 * time.Millisecond,
 		Addresses:      []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: "192.0.2.1"}, {Type: v1.NodeInternalIP, Address: "2001:db8::1"}},
 	})

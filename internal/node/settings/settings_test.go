@@ -19,7 +19,7 @@ func TestParseErrors(t *testing.T) {
 	for name, tc := range map[string]struct{ in, want string }{
 		"a field that is not there": {head + "maxPodz: 3\n", `strict decoding error: unknown field "maxPodz"`},
 		"two of them":               {head + "a: 1\nb: 2\n", `strict decoding error: unknown field "a", unknown field "b"`},
-		"a field said twice":        {head + "maxPods: 3\nmaxPods: 4\n", `key "maxPods" already set in map`},
+		"a field set twice":         {head + "maxPods: 3\nmaxPods: 4\n", `key "maxPods" already set in map`},
 		"another case":              {head + "maxpods: 3\n", `unknown field "maxpods"`},
 		"a wrong type":              {head + "maxPods: many\n", "cannot unmarshal string into Go struct field"},
 		"another kind":              {"apiVersion: v1\nkind: Pod\n", `expected kind KubeletConfiguration and apiVersion kubelet.config.k8s.io/v1beta1, got "Pod" and "v1"`},
@@ -49,7 +49,7 @@ rotateCertificates: true
 
 func TestEverySupportedFieldExists(t *testing.T) {
 	for _, name := range supportedFields {
-		// A field that doesn't exist is refused whatever its value is, one that does only for a wrong type.
+		// A field that doesn't exist is rejected whatever its value is, one that does only for a wrong type.
 		if _, _, err := Parse([]byte(head + name + ": null\n")); err != nil && strings.Contains(err.Error(), "unknown field") {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -43,7 +43,7 @@ func bus(t *testing.T) func() *dbus.Conn {
 	}
 }
 
-// logind answers as systemd-logind does. Each lock that it hands out is a pipe,
+// logind responds as systemd-logind does. Each lock that it hands out is a pipe,
 // whose end it sees when the lock is let go.
 type logind struct {
 	conn  *dbus.Conn
@@ -107,7 +107,7 @@ func TestShutdownIsInhibitedUntilPodsTerminate(t *testing.T) {
 	<-begun
 	_ = lock.SetReadDeadline(time.Now().Add(1500 * time.Millisecond))
 	if _, err := lock.Read(make([]byte, 1)); !os.IsTimeout(err) {
-		t.Errorf("the lock was let go before the pods had ended: %v", err)
+		t.Errorf("the lock was released before the pods had terminated: %v", err)
 	}
 	close(ended)
 	_ = lock.SetReadDeadline(time.Now().Add(10 * time.Second))
@@ -122,6 +122,6 @@ func TestShutdownIsInhibitedUntilPodsTerminate(t *testing.T) {
 		t.Error(err)
 	}
 	if !strings.Contains(log.String(), "InhibitDelayMaxSec") {
-		t.Errorf("nobody was told that logind waits too short a time: %s", log.String())
+		t.Errorf("no warning that logind's delay is too short: %s", log.String())
 	}
 }

@@ -84,7 +84,7 @@ func TestPlanTakesEveryRunningPodOnceAndInOrder(t *testing.T) {
 					t.Fatalf("a pod of priority %d is in the group from %d on", *p.Spec.Priority, g.Priority)
 				}
 				if *p.Spec.Priority < last {
-					t.Fatalf("a pod of priority %d ends after one of %d", *p.Spec.Priority, last)
+					t.Fatalf("a pod of priority %d terminates after one of %d", *p.Spec.Priority, last)
 				}
 			}
 			for _, p := range g.Pods {
@@ -97,7 +97,7 @@ func TestPlanTakesEveryRunningPodOnceAndInOrder(t *testing.T) {
 	})
 }
 
-// node is a node whose pods end when they are told to, some of them late.
+// node is a node whose pods terminate on request, some of them late.
 type node struct {
 	mu      sync.Mutex
 	began   time.Time
@@ -164,7 +164,7 @@ func TestShutdown(t *testing.T) {
 			"0s problem node is shutting down",
 			"0s end quick within 20s", "0s end slow within 20s",
 			"3s end system within 5s", // not before the others are gone
-			"8s done",                 // it never ended, and its time is up
+			"8s done",                 // it never terminated, and its time is up
 			"8s problem <nil>",
 		}
 		if diff := cmp.Diff(want, n.journal); diff != "" {

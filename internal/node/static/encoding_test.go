@@ -30,7 +30,7 @@ func TestEncodings(t *testing.T) {
 		"UTF-8 with byte order mark": "\uFEFF" + text,
 		"UTF-16LE":                   utf16Text(binary.LittleEndian, text),
 		"UTF-16BE":                   utf16Text(binary.BigEndian, text),
-		"UTF-16LE, cut off":          utf16Text(binary.LittleEndian, text) + "a",
+		"UTF-16LE, truncated":        utf16Text(binary.LittleEndian, text) + "a",
 		"CRLF":                       strings.ReplaceAll(text, "\n", "\r\n"),
 		"JSON with byte order mark":  "\uFEFF" + `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a"},"spec":{"containers":[{"name":"c","image":"x"}]}}`,
 		"Latin-1":                    strings.Replace(text, "ü", "\xFC", 1),

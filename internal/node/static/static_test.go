@@ -172,7 +172,7 @@ func TestPage(t *testing.T) {
 	body.Store("nonsense")
 	body.Store(manifest("a", "x2"))
 	expect(t, sets, "a-n=x2 b-n=y1")
-	// The agent starts anew and the server is away: what it said holds, from the first list on.
+	// The agent restarts while the server is down: its last response applies, from the first list on.
 	cfg.Header = nil
 	if first := <-follow(t, cfg); first != "a-n=x2 b-n=y1" {
 		t.Errorf("first list: %q", first)
@@ -227,7 +227,7 @@ func TestMirrors(t *testing.T) {
 	}
 	client.PrependReactor("*", "pods", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("no") })
 	if _, err := m.Ensure(ctx, old, false); err == nil {
-		t.Error("a refusal is no error")
+		t.Error("a rejection returned no error")
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 func TestCAdvisorMetricsHaveTheIOOfTheNodesDisk(t *testing.T) {
-	p, root := newProvider(t, fakeRuntime{}), maps.Clone(machine)
+	p, root := newProvider(t, fakeRuntime{}), maps.Clone(hostFiles)
 	var dir unix.Stat_t
 	if err := unix.Stat(p.cfg.DataDir, &dir); err != nil {
 		t.Fatal(err)

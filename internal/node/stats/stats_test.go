@@ -20,7 +20,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-var machine = fstest.MapFS{
+var hostFiles = fstest.MapFS{
 	"proc/meminfo":                {Data: []byte("MemTotal: 1000 kB\nMemFree: 400 kB\nInactive(file): 100 kB\nAnonPages: 50 kB\nSwapTotal: 10 kB\nSwapFree: 4 kB\n")},
 	"proc/vmstat":                 {Data: []byte("pgfault 77\npgmajfault 7\n")},
 	"proc/stat":                   {Data: []byte("cpu  100 10 20 9999 999 3 4 5 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\nbtime 1700000000\n")},
@@ -32,7 +32,7 @@ var machine = fstest.MapFS{
 
 func TestReadHost(t *testing.T) {
 	now := time.Unix(1700000100, 0)
-	got, err := ReadHost(machine, now)
+	got, err := ReadHost(hostFiles, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func newProvider(t *testing.T, runtime Runtime) *Provider {
 		Spec: v1.PodSpec{Volumes: []v1.Volume{{Name: "disk", VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{}}},
 			{Name: "memory", VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{Medium: v1.StorageMediumMemory}}}}},
 		Status: v1.PodStatus{ContainerStatuses: []v1.ContainerStatus{{Name: "c", State: v1.ContainerState{Running: &v1.ContainerStateRunning{StartedAt: metav1.Unix(1700000050, 0)}}}}}}
-	p, err := New(Config{NodeName: "n", Runtime: runtime, Pods: func() []*v1.Pod { return []*v1.Pod{pod} }, DataDir: dir, PodsDir: filepath.Join(dir, "pods"), LogsDir: filepath.Join(dir, "logs"), Root: machine})
+	p, err := New(Config{NodeName: "n", Runtime: runtime, Pods: func() []*v1.Pod { return []*v1.Pod{pod} }, DataDir: dir, PodsDir: filepath.Join(dir, "pods"), LogsDir: filepath.Join(dir, "logs"), Root: hostFiles})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -266,7 +266,7 @@ func TestDiskMeasurementIntervalScalesWithCost(t *testing.T) {
 	grow("new")
 	disks := p.podDisks([]*v1.Pod{pod("old"), pod("new")})
 	if has(disks, "old") || !has(disks, "new") {
-		t.Errorf("at once: %v; want the new one measured, and of the other what is known", disks)
+		t.Errorf("immediately: %v; want the new one measured, and of the other what is known", disks)
 	}
 	p.disks["old"] = measuredPod{}
 	if disks = p.podDisks([]*v1.Pod{pod("old")}); !has(disks, "old") || len(p.disks) != 1 {

@@ -18,7 +18,7 @@ import (
 
 // nodeWithCgroups returns the stats of a node whose cgroups have the given working sets.
 func nodeWithCgroups(t *testing.T, files map[string]string, workingSets map[string]uint64) *statsapi.NodeStats {
-	p, root := newProvider(t, fakeRuntime{}), maps.Clone(machine)
+	p, root := newProvider(t, fakeRuntime{}), maps.Clone(hostFiles)
 	for name, text := range files {
 		root[name] = &fstest.MapFile{Data: []byte(text)}
 	}

@@ -16,7 +16,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// signer answers requests for certificates: with a chain that counts them, or not at all while silent.
+// signer responds to requests for certificates: with a chain that counts them, or not at all while silent.
 type signer struct {
 	t       *testing.T
 	asked   int
@@ -72,7 +72,7 @@ func TestPodCertificate(t *testing.T) {
 	if err != nil || !strings.HasPrefix(string(bundle), "-----BEGIN PRIVATE KEY-----\n") || !strings.HasSuffix(string(bundle), first) {
 		t.Errorf("the bundle is not key and chain: %v\n%s", err, bundle)
 	}
-	// Until it is due nobody is asked; then the old one stays while the signer is silent.
+	// Until it is due no request is sent; then the old one stays while the signer is silent.
 	refresh := func() {
 		t.Helper()
 		if err := r.m.refresh(context.Background(), pod.UID); err != nil {

@@ -31,7 +31,7 @@ import (
 )
 
 // driverServer is a CSI driver behind a socket. Its volumes are empty directories, unless it mounts them. A driver that
-// hangs takes the requests for volumes and never answers.
+// hangs takes the requests for volumes and never responds.
 type driverServer struct {
 	pb.UnimplementedNodeServer
 	registration.UnimplementedRegistrationServer
@@ -168,7 +168,7 @@ func TestHangingDriverDoesNotBlockOtherPods(t *testing.T) {
 		<-hangs.asked
 		r.m.queue.Add(pod.UID)
 	}
-	r.life = 0 // tokens are due at once
+	r.life = 0 // tokens are due immediately
 	pod := podOf("works", "goes-on")
 	r.setup(pod)
 	before, err := os.ReadFile(r.path(pod, "t", "token"))
@@ -189,8 +189,8 @@ func TestHangingDriverDoesNotBlockOtherPods(t *testing.T) {
 	}
 }
 
-// TestADriverMountsInTheBackground: a driver may answer before the volume is mounted, as those do that start a FUSE
-// program. The pod waits for the mount.
+// TestADriverMountsInTheBackground: a driver may respond before the volume is mounted, as those do that start a FUSE
+// daemon. The pod waits for the mount.
 func TestADriverMountsInTheBackground(t *testing.T) {
 	var mounting sync.WaitGroup
 	defer mounting.Wait()
@@ -283,7 +283,7 @@ func TestVolumesGrow(t *testing.T) {
 			}
 		}
 	}
-	says := func(want string) {
+	expectEvent := func(want string) {
 		t.Helper()
 		if got := <-events; got != want {
 			t.Errorf("event %q, want %q", got, want)
@@ -292,20 +292,20 @@ func TestVolumesGrow(t *testing.T) {
 	grown := `Normal FileSystemResizeSuccessful MountVolume.NodeExpandVolume succeeded for volume "` + volume.Name + `" n1`
 	r.setup(pod)
 	check(2)
-	says(grown) // about the pod
-	says(grown) // about its claim
+	expectEvent(grown) // about the pod
+	expectEvent(grown) // about its claim
 	grow("3")
 	check(3)
-	says(grown)
-	says(grown)
+	expectEvent(grown)
+	expectEvent(grown)
 	grow("4")
-	says(`Warning VolumeResizeFailed NodeExpandVolume.NodeExpandVolume failed for volume "` + volume.Name + `" : rpc error: code = OutOfRange desc = too large`)
+	expectEvent(`Warning VolumeResizeFailed NodeExpandVolume.NodeExpandVolume failed for volume "` + volume.Name + `" : rpc error: code = OutOfRange desc = too large`)
 	now, err := r.client.CoreV1().PersistentVolumeClaims("ns").Get(t.Context(), "data", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := now.Status.AllocatedResourceStatuses[v1.ResourceStorage]; got != v1.PersistentVolumeClaimNodeResizeInfeasible || now.Status.Capacity.Storage().Value() != 3 {
-		t.Errorf("refused by the driver: %+v", now.Status)
+		t.Errorf("rejected by the driver: %+v", now.Status)
 	}
 }
 

@@ -119,14 +119,14 @@ func TestLocalVolumeKeepsForeignData(t *testing.T) {
 	}
 }
 
-// TestLocalVolumesGrow: the file system on a device grows in use once its PersistentVolume is larger than the claim says. A stand-in for
-// resize2fs notes what it is to do: the kernel wants CAP_SYS_RESOURCE for it, which not every machine gives to root.
+// TestLocalVolumesGrow: the file system on a device grows in use once its PersistentVolume is larger than the claim reports. A stand-in for
+// resize2fs notes what it is to do: the kernel wants CAP_SYS_RESOURCE for it, which not every host gives to root.
 func TestLocalVolumesGrow(t *testing.T) {
-	device, programs := blockDevice(t), t.TempDir()
-	if err := os.WriteFile(filepath.Join(programs, "resize2fs"), []byte("#!/bin/sh\necho \"$@\" >> "+programs+"/resized\n"), 0o700); err != nil {
+	device, binDir := blockDevice(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(binDir, "resize2fs"), []byte("#!/bin/sh\necho \"$@\" >> "+binDir+"/resized\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	t.Setenv("PATH", binDir+":"+os.Getenv("PATH"))
 	claim, volume := claimFor("data", v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: device}})
 	claim.Status.Capacity = v1.ResourceList{v1.ResourceStorage: resource.MustParse("16Mi")}
 	claim.Status.AllocatedResourceStatuses = map[v1.ResourceName]v1.ClaimResourceStatus{v1.ResourceStorage: v1.PersistentVolumeClaimNodeResizePending}
@@ -143,7 +143,7 @@ func TestLocalVolumesGrow(t *testing.T) {
 		}
 	}
 	state.mu.Unlock()
-	if got, err := os.ReadFile(filepath.Join(programs, "resized")); string(got) != device+"\n" {
+	if got, err := os.ReadFile(filepath.Join(binDir, "resized")); string(got) != device+"\n" {
 		t.Errorf("resized: %q, want %s, once: %v", got, device, err)
 	}
 	now, err := r.client.CoreV1().PersistentVolumeClaims("ns").Get(t.Context(), "data", metav1.GetOptions{})

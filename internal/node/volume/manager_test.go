@@ -237,7 +237,7 @@ Unable to attach or mount volumes: unmounted volumes=[old], unattached volumes=[
 			t.Fatalf("unblocked %s", uid)
 		}
 	case <-time.After(10 * time.Second):
-		t.Fatal("nobody said that the ConfigMap came")
+		t.Fatal("no notification that the ConfigMap appeared")
 	}
 	r.setup(pod)
 	r.reads(r.path(pod, "config", "k"), "v")
@@ -495,7 +495,7 @@ func TestTearDownPreservesMountedData(t *testing.T) {
 		t.Errorf("what was mounted: %v", err)
 	}
 	if _, err := os.Lstat(filepath.Join(r.root, string(pod.UID))); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("pod folder: %v", err)
+		t.Errorf("pod directory: %v", err)
 	}
 }
 

@@ -112,7 +112,7 @@ func TestOwnershipIsAppliedOnce(t *testing.T) {
 				r.m.cfg.CSI = driver
 				r.setup(relabeled)
 				stays("after a restart")
-				if name == "csi" { // a reboot ends mounts; the pod goes on
+				if name == "csi" { // a reboot removes mounts; the pod resumes
 					if err := os.Remove(filepath.Join(r.root, string(pod.UID), "volumes", csi.PluginDir, volume.Name, "mount")); err != nil {
 						t.Fatal(err)
 					}

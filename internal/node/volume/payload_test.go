@@ -82,7 +82,7 @@ func TestPayloadPaths(t *testing.T) {
 		}
 	}
 	if err := (Payload{"a": {}, "a/b": {}}).validate(); err == nil {
-		t.Error("a file that is also a folder was accepted")
+		t.Error("a file that is also a directory was accepted")
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // BenchmarkPod is the life of a one-container pod over real processes, with the
-// time of each step beside the whole.
+// time of each step alongside the total.
 func BenchmarkPod(b *testing.B) {
 	f := newRealFixture(b)
 	steps := map[string]time.Duration{}

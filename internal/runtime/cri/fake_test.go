@@ -124,7 +124,7 @@ func shell(ctx context.Context, p fake.Process) int {
 		word, rest, _ := strings.Cut(cmd, " ")
 		switch word {
 		case "echo":
-			say(p, rest)
+			writeLine(p, rest)
 		case "exit":
 			n, _ := strconv.Atoi(rest)
 			return n
@@ -146,7 +146,7 @@ func shell(ctx context.Context, p fake.Process) int {
 	return 0
 }
 
-func say(p fake.Process, text string) {
+func writeLine(p fake.Process, text string) {
 	if t, ok := strings.CutSuffix(text, " >&2"); ok {
 		fmt.Fprintln(p.Stderr, t)
 	} else {
@@ -166,7 +166,7 @@ func loop(ctx context.Context, p fake.Process, traps map[string]string) int {
 			}
 			word, rest, _ := strings.Cut(action, " ")
 			if word == "echo" {
-				say(p, rest)
+				writeLine(p, rest)
 			}
 			if word == "exit" {
 				n, _ := strconv.Atoi(rest)

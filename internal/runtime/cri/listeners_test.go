@@ -10,7 +10,7 @@ import (
 func TestReadListeners(t *testing.T) {
 	const listening, connected, bound = "0: 0100007F:1F90 00000000:0000 0A\n", "1: 0100007F:0001 0100007F:1F90 01\n", "2: 00000000:0035 00000000:0000 07\n"
 	for name, c := range map[string]struct{ tcp, tcp6, udp, want string }{
-		"both families":    {listening, "0: 00000000000000000000000001000000:0050 0:0 0A\n", connected + bound, "map[TCP:[127.0.0.1:8080 [::1]:80] UDP:[0.0.0.0:53]]"},
+		"dual-stack":       {listening, "0: 00000000000000000000000001000000:0050 0:0 0A\n", connected + bound, "map[TCP:[127.0.0.1:8080 [::1]:80] UDP:[0.0.0.0:53]]"},
 		"many connections": {listening + strings.Repeat(connected, maxSockets), "", "", "map[TCP:[127.0.0.1:8080] UDP:[]]"},
 		"at the limit":     {"", "", strings.Repeat(bound, maxSockets), "map[TCP:[] UDP:[0.0.0.0:53]]"},
 		"past the limit":   {"", "", strings.Repeat(connected, maxSockets) + bound, "map[TCP:[]]"},

@@ -8,5 +8,5 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 )
 
-// TestMain checks that everything that a service started ends with it.
+// TestMain checks that everything that a service started stops with it.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(keepertest.Suite{M: m}) }

@@ -191,7 +191,7 @@ func openImages(t testing.TB) *images.Store {
 	return store
 }
 
-// testerImage is busybox with a user of its own.
+// testerImage is busybox with a dedicated user.
 func testerImage() (*imagetest.Built, error) {
 	binary, err := os.ReadFile("/bin/busybox")
 	if err != nil {
@@ -241,7 +241,7 @@ func TestConformanceWithLibcontainer(t *testing.T) {
 	TestConformanceOverRealProcesses(t)
 }
 
-// TestKeeperIsReplaced checks that the keeper may be killed: containers go on, and the service finds the next keeper by
+// TestKeeperIsReplaced checks that the keeper may be killed: containers keep running, and the service finds the next keeper by
 // itself.
 func TestKeeperIsReplaced(t *testing.T) {
 	f := newRealFixture(t)
@@ -278,7 +278,7 @@ func TestKeeperIsReplaced(t *testing.T) {
 	st, err := f.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: exitStatus})
 	must(t, err)
 	if st.Status.State != runtimeapi.ContainerState_CONTAINER_EXITED || st.Status.ExitCode != 7 {
-		t.Errorf("ended under the new keeper: %v", st.Status)
+		t.Errorf("exited under the new keeper: %v", st.Status)
 	}
 	after, err := f.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: running, Verbose: true})
 	must(t, err)
@@ -291,7 +291,7 @@ func TestKeeperIsReplaced(t *testing.T) {
 }
 
 // TestImageVolumes checks that a directory that the image declares as a volume has the image's files and owner, is no
-// overlay, so that a container can keep images of its own there, and can be written under a read-only root.
+// overlay, so that a container can keep its own images there, and can be written under a read-only root.
 func TestImageVolumes(t *testing.T) {
 	f := newRealFixture(t)
 	pod := f.runPod("p")

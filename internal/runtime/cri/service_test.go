@@ -117,7 +117,7 @@ func (f *fixture) wantNothingLeft() {
 	}
 }
 
-// lose makes the keeper forget a container. As after a crash, the service does not learn how it ended.
+// lose makes the keeper forget a container. As after a crash, the service does not learn how it exited.
 func (f *fixture) lose(id string) {
 	f.t.Helper()
 	f.keeper.Fail("Container", keeper.ErrNotFound)
@@ -443,7 +443,7 @@ func TestUsageRate(t *testing.T) {
 		t.Errorf("too soon: %d", got)
 	}
 	if got := u.rate(at.Add(5*time.Second), 5); got != 0 {
-		t.Errorf("a counter that began anew: %d", got)
+		t.Errorf("a counter that was reset: %d", got)
 	}
 }
 

@@ -167,7 +167,7 @@ func TestFaults(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	if _, err := f.CreateContainer(context.Background(), req); status.Code(err) != codes.AlreadyExists {
-		t.Fatalf("the lost answer had no effect: %v", err)
+		t.Fatalf("the call whose response was lost had no effect: %v", err)
 	}
 	if n := len(f.Calls("CreateContainer")); n != 3 {
 		t.Fatalf("%d calls recorded", n)

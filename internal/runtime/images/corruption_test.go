@@ -100,9 +100,9 @@ func TestCorruptArchives(t *testing.T) {
 	for _, archive := range [][]byte{ociArchive(t, b, "app:1"), dockerArchive(t, b, "app:1"), gz(t, dockerArchive(t, b, "app:1"))} {
 		for range 40 {
 			at, value := random.IntN(len(archive)), byte(random.Uint32())
-			damaged := bytes.Clone(archive)
-			damaged[at] ^= value | 1
-			_, err := s.Import(t.Context(), bytes.NewReader(damaged), images.ImportOptions{})
+			corrupted := bytes.Clone(archive)
+			corrupted[at] ^= value | 1
+			_, err := s.Import(t.Context(), bytes.NewReader(corrupted), images.ImportOptions{})
 			if err != nil && !errors.Is(err, images.ErrBadArchive) && !errors.Is(err, images.ErrCorrupt) && !errors.Is(err, images.ErrBadReference) &&
 				!errors.Is(err, images.ErrUnsupported) && !errors.Is(err, images.ErrNoPlatform) {
 				t.Errorf("byte %d: %v", at, err)

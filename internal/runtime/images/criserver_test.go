@@ -110,7 +110,7 @@ func TestPinned(t *testing.T) {
 	}
 }
 
-// TestTokens answers the challenge of a registry with a token server, for the two kinds of tokens.
+// TestTokens responds to the challenge of a registry with a token server, for the two kinds of tokens.
 func TestTokens(t *testing.T) {
 	img := build(t, tricky(false))
 	reg := newFakeRegistry(t, img)

@@ -19,7 +19,7 @@ func TestImportDir(t *testing.T) {
 		return names, err
 	}
 	if names, err := imported(); err != nil || names != nil {
-		t.Fatalf("without a folder: %v, %v", names, err)
+		t.Fatalf("without a directory: %v, %v", names, err)
 	}
 	one, two := build(t, imagetest.Image{Layers: []imagetest.Layer{{{Path: "1"}}}}), build(t, imagetest.Image{Layers: []imagetest.Layer{{{Path: "2"}}}})
 	if err := two.WriteOCILayout(filepath.Join(dir, "layout"), "two:1"); err != nil {

@@ -27,13 +27,13 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// fakeRegistry serves one image and misbehaves as told.
+// fakeRegistry serves one image and misbehaves as configured.
 type fakeRegistry struct {
 	*httptest.Server
 	image *imagetest.Built
 
 	mu sync.Mutex
-	// blob is asked before a layer is served; true = it has answered.
+	// blob is asked before a layer is served; true = it has responded.
 	blob func(w http.ResponseWriter, r *http.Request, data []byte) bool
 	// manifest likewise.
 	manifest func(w http.ResponseWriter, r *http.Request) bool
@@ -111,7 +111,7 @@ func big(t *testing.T, size int) *imagetest.Built {
 }
 
 // TestPullFailures checks that every failure is reported by its kind and leaves nothing behind, and that the same pull succeeds
-// once the registry answers correctly.
+// once the registry responds correctly.
 func TestPullFailures(t *testing.T) {
 	reject := func(code int) func(http.ResponseWriter, *http.Request) bool {
 		return func(w http.ResponseWriter, _ *http.Request) bool { w.WriteHeader(code); return true }
@@ -187,7 +187,7 @@ func cut(w http.ResponseWriter, r *http.Request, data []byte) bool {
 	panic(http.ErrAbortHandler)
 }
 
-// TestPullResumes checks that an interrupted download goes on where it stopped.
+// TestPullResumes checks that an interrupted download resumes where it stopped.
 func TestPullResumes(t *testing.T) {
 	s := open(t)
 	reg := newFakeRegistry(t, big(t, 4<<20))
@@ -204,7 +204,7 @@ func TestPullResumes(t *testing.T) {
 	}
 }
 
-// TestPullStalls checks that a download that stalls is given up, and goes on at the next try.
+// TestPullStalls checks that a download that stalls is given up, and resumes at the next try.
 func TestPullStalls(t *testing.T) {
 	s := openAt(t, images.Config{Root: t.TempDir(), StallTimeout: 50 * time.Millisecond})
 	reg := newFakeRegistry(t, big(t, 1<<20))
@@ -250,7 +250,7 @@ func TestPullAgain(t *testing.T) {
 	}
 }
 
-// TestPullCancelled checks that a pull that nobody waits for anymore ends, and releases what it held.
+// TestPullCancelled checks that a pull with no remaining waiters is cancelled, and releases what it held.
 func TestPullCancelled(t *testing.T) {
 	s := open(t)
 	reg := newFakeRegistry(t, big(t, 1<<20))
@@ -377,7 +377,7 @@ func testKilledPull(t *testing.T, config images.Config, unfinished string) {
 	}
 }
 
-// TestDiskFull checks that a disk that is too small ends a pull with its reason, and is as empty after it as before; a smaller
+// TestDiskFull checks that a disk that is too small fails a pull with its reason, and is as empty after it as before; a smaller
 // image still fits.
 func TestDiskFull(t *testing.T) {
 	testDiskFull(t, t.TempDir(), layercache.Setting{})
@@ -439,7 +439,7 @@ func TestCloseStopsAllGoroutines(t *testing.T) {
 		t.Error(err)
 	}
 	reg.Close()
-	// containerd's collector leaves this one when it is cut off in the middle.
+	// containerd's collector leaves this one when it is interrupted.
 	library := goleak.IgnoreAnyFunction("github.com/containerd/containerd/v2/core/metadata.(*DB).getMarked.func1.1")
 	goleak.VerifyNone(t, before, library)
 }

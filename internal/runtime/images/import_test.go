@@ -82,7 +82,7 @@ func TestImport(t *testing.T) {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(all, imgs, cmp.AllowUnexported(images.Image{})); diff != "" {
-				t.Errorf("Import told something else than List (-list +import):\n%s", diff)
+				t.Errorf("Import and List differ (-list +import):\n%s", diff)
 			}
 			if len(all) != 1 || all[0].ID != b.ID() {
 				t.Fatalf("List: %+v", all)
@@ -111,18 +111,18 @@ func TestImportLayoutDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := images.OpenArchive(t.TempDir()); !errors.Is(err, images.ErrBadArchive) {
-		t.Errorf("a folder that is no layout: %v", err)
+		t.Errorf("a directory that is not a layout: %v", err)
 	}
 }
 
-// TestImportBadArchive checks that a bad archive is told as such and leaves nothing: no image, no blob, no layer.
+// TestImportBadArchive checks that a bad archive is reported as such and leaves nothing: no image, no blob, no layer.
 func TestImportBadArchive(t *testing.T) {
 	b := build(t, tricky(false))
 	good := ociArchive(t, b, "app:1")
 	layer := b.Blobs[1].Data
-	damaged := bytes.Replace(good, layer, append([]byte{0xff}, layer[1:]...), 1)
-	if bytes.Equal(good, damaged) {
-		t.Fatal("the test damaged nothing")
+	corrupted := bytes.Replace(good, layer, append([]byte{0xff}, layer[1:]...), 1)
+	if bytes.Equal(good, corrupted) {
+		t.Fatal("the test corrupted nothing")
 	}
 	var noManifest bytes.Buffer
 	if err := (&imagetest.Built{Target: b.Target}).WriteOCIArchive(&noManifest, "app:1"); err != nil {
@@ -139,7 +139,7 @@ func TestImportBadArchive(t *testing.T) {
 		"text":             {[]byte(strings.Repeat("no tar file at all\n", 200)), images.ErrBadArchive},
 		"truncated":        {good[:len(good)/2], images.ErrBadArchive},
 		"truncated gzip":   {gz(t, good)[:400], images.ErrBadArchive},
-		"damaged layer":    {damaged, images.ErrBadArchive},
+		"corrupt layer":    {corrupted, images.ErrBadArchive},
 		"missing blobs":    {noManifest.Bytes(), images.ErrBadArchive},
 		"other tar":        {gz(t, dockerArchive(t, build(t, imagetest.Image{}), "app")[512*4:]), images.ErrBadArchive},
 		"bad name":         {dockerArchive(t, b, "UPPER:1"), images.ErrBadArchive},

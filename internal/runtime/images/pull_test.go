@@ -127,7 +127,7 @@ func checkTricky(t *testing.T, root string) {
 		return fi.Sys().(*syscall.Stat_t)
 	}
 	if m := stat("bin/app").Mode & 0o7777; m != 0o4755 {
-		t.Errorf("mode of a setuid program is %o", m)
+		t.Errorf("mode of a setuid binary is %o", m)
 	}
 	if m := stat("tmp").Mode & 0o7777; m != 0o1777 {
 		t.Errorf("mode of tmp is %o", m)
@@ -263,7 +263,7 @@ func TestPullWithCredentials(t *testing.T) {
 		}
 	}
 	if all, _ := s.List(t.Context()); len(all) != 0 {
-		t.Errorf("after refused pulls: %v", all)
+		t.Errorf("after rejected pulls: %v", all)
 	}
 	if _, err := s.Pull(t.Context(), ref, images.PullOptions{Auth: &images.Auth{Username: "puller", Password: "secret"}}); err != nil {
 		t.Error(err)
@@ -366,7 +366,7 @@ func TestBadReference(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := s.Pull(ctx, "127.0.0.1:1/x:1", images.PullOptions{}); err == nil {
-		t.Error("pull with an ended context succeeded")
+		t.Error("pull with a cancelled context succeeded")
 	}
 }
 

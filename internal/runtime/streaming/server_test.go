@@ -36,19 +36,19 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction(client+"watchErrorStream.func1"), goleak.IgnoreAnyFunction(client+"(*heartbeat).start"))
 }
 
-// programs is a runtime whose commands are functions.
-type programs map[string]func(ctx context.Context, in io.Reader, out, errOut io.Writer, sizes <-chan server.TerminalSize) error
+// fakeRuntime is a runtime whose commands are functions.
+type fakeRuntime map[string]func(ctx context.Context, in io.Reader, out, errOut io.Writer, sizes <-chan server.TerminalSize) error
 
-func (p programs) Exec(ctx context.Context, _ string, cmd []string, in io.Reader, out, errOut io.WriteCloser, _ bool, sizes <-chan server.TerminalSize) error {
+func (p fakeRuntime) Exec(ctx context.Context, _ string, cmd []string, in io.Reader, out, errOut io.WriteCloser, _ bool, sizes <-chan server.TerminalSize) error {
 	return p[cmd[0]](ctx, in, out, errOut, sizes)
 }
 
-func (p programs) Attach(ctx context.Context, _ string, in io.Reader, out, errOut io.WriteCloser, _ bool, sizes <-chan server.TerminalSize) error {
+func (p fakeRuntime) Attach(ctx context.Context, _ string, in io.Reader, out, errOut io.WriteCloser, _ bool, sizes <-chan server.TerminalSize) error {
 	return p["attach"](ctx, in, out, errOut, sizes)
 }
 
-// PortForward echoes what it gets at port 80 and sends data without end from port 82; nobody listens on others.
-func (p programs) PortForward(_ context.Context, _ string, port int32, stream io.ReadWriteCloser) error {
+// PortForward echoes what it gets at port 80 and sends data without end from port 82; nothing listens on others.
+func (p fakeRuntime) PortForward(_ context.Context, _ string, port int32, stream io.ReadWriteCloser) error {
 	defer stream.Close()
 	switch port {
 	case 80:
@@ -64,13 +64,13 @@ func (p programs) PortForward(_ context.Context, _ string, port int32, stream io
 	return errors.New("connection refused")
 }
 
-// rig is a server at an address of its own.
+// rig is a server at a dedicated address.
 type rig struct {
 	*testing.T
 	*Server
 }
 
-func start(t *testing.T, p programs) rig {
+func start(t *testing.T, p fakeRuntime) rig {
 	t.Helper()
 	web := httptest.NewUnstartedServer(nil)
 	s, err := New(web.Listener.Addr().String(), p)
@@ -125,7 +125,7 @@ func (r rig) exec(client, command string, tty bool, o remotecommand.StreamOption
 }
 
 func TestExec(t *testing.T) {
-	r := start(t, programs{
+	r := start(t, fakeRuntime{
 		"fail": func(_ context.Context, in io.Reader, out, errOut io.Writer, _ <-chan server.TerminalSize) error {
 			sent, err := io.ReadAll(in) // the end of the client's input comes, though the connection stays
 			fmt.Fprintf(out, "got %s", sent)
@@ -174,7 +174,7 @@ type zeros struct{}
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 func TestLargeStreams(t *testing.T) {
-	r := start(t, programs{"cat": func(_ context.Context, in io.Reader, out, _ io.Writer, _ <-chan server.TerminalSize) error {
+	r := start(t, fakeRuntime{"cat": func(_ context.Context, in io.Reader, out, _ io.Writer, _ <-chan server.TerminalSize) error {
 		_, err := io.Copy(out, in)
 		return err
 	}})
@@ -205,11 +205,11 @@ func (s *slow) Write(p []byte) (int, error) {
 	return s.Buffer.Write(p)
 }
 
-// TestSlowClients checks that a client gets the whole output of a command that has ended long before it reads, though it
+// TestSlowClients checks that a client gets the whole output of a command that has exited long before it reads, though it
 // sends something meanwhile.
 func TestSlowClients(t *testing.T) {
 	const size = 9 << 20
-	r := start(t, programs{"dump": func(_ context.Context, _ io.Reader, out, _ io.Writer, _ <-chan server.TerminalSize) error {
+	r := start(t, fakeRuntime{"dump": func(_ context.Context, _ io.Reader, out, _ io.Writer, _ <-chan server.TerminalSize) error {
 		_, err := io.CopyN(out, zeros{}, size)
 		return err
 	}})
@@ -233,7 +233,7 @@ func (s sizes) Next() *remotecommand.TerminalSize {
 }
 
 func TestTerminalSizes(t *testing.T) {
-	r := start(t, programs{"stty": func(_ context.Context, _ io.Reader, out, _ io.Writer, sizes <-chan server.TerminalSize) error {
+	r := start(t, fakeRuntime{"stty": func(_ context.Context, _ io.Reader, out, _ io.Writer, sizes <-chan server.TerminalSize) error {
 		for range 2 {
 			size := <-sizes
 			fmt.Fprintf(out, "%dx%d ", size.Width, size.Height)
@@ -245,7 +245,7 @@ func TestTerminalSizes(t *testing.T) {
 		window := make(sizes, 3)
 		window <- remotecommand.TerminalSize{Width: 80, Height: 24}
 		window <- remotecommand.TerminalSize{Width: 100, Height: 30}
-		window <- remotecommand.TerminalSize{Width: 120, Height: 40} // which nobody reads
+		window <- remotecommand.TerminalSize{Width: 120, Height: 40} // which is never read
 		var out bytes.Buffer
 		if err := r.exec(name, "stty", true, remotecommand.StreamOptions{Stdout: &out, TerminalSizeQueue: window}); err != nil || out.String() != "80x24 100x30 " {
 			t.Errorf("%s: %q, %v", name, out.String(), err)
@@ -262,7 +262,7 @@ func TestClientDisconnects(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			began, attachEnded, finish := make(chan struct{}), make(chan error, 1), make(chan struct{})
-			r := start(t, programs{
+			r := start(t, fakeRuntime{
 				"attach": func(ctx context.Context, _ io.Reader, out, _ io.Writer, _ <-chan server.TerminalSize) error {
 					fmt.Fprint(out, "x")
 					began <- struct{}{}
@@ -312,7 +312,7 @@ func TestClientDisconnects(t *testing.T) {
 }
 
 func TestSessionURLs(t *testing.T) {
-	r := start(t, programs{"true": func(context.Context, io.Reader, io.Writer, io.Writer, <-chan server.TerminalSize) error { return nil }})
+	r := start(t, fakeRuntime{"true": func(context.Context, io.Reader, io.Writer, io.Writer, <-chan server.TerminalSize) error { return nil }})
 	reply, err := r.GetExec(&runtimeapi.ExecRequest{Cmd: []string{"true"}, Stdout: true})
 	if err != nil {
 		t.Fatal(err)
@@ -404,7 +404,7 @@ func TestPortForward(t *testing.T) {
 			t.Errorf("a cancelled download: %q, %v", text, err)
 		}
 	}
-	// The others go on, also many at once. Old clients send no ID.
+	// The others keep working, also concurrently. Old clients send no ID.
 	var all sync.WaitGroup
 	for id := range 50 {
 		all.Go(func() {

@@ -20,7 +20,7 @@ func TestWriteReplacesAndLeavesNoTemporaryFiles(t *testing.T) {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {
-		t.Fatalf("folder holds %v, %v; want the file alone", entries, err)
+		t.Fatalf("directory holds %v, %v; want the file alone", entries, err)
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm() != 0o600 {

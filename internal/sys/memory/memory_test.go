@@ -48,18 +48,18 @@ func TestDecideProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := Policy{IdleBytes: 10, HeapBytes: rapid.Uint64Range(1, 100).Draw(t, "heap"), BinaryBytes: rapid.Uint64Range(1, 500).Draw(t, "program"), BinaryIdle: time.Minute}
 		var s state
-		var allocated, sinceHeap, sinceProgram uint64
+		var allocated, sinceHeap, sinceBinary uint64
 		at := time.Unix(0, 0)
 		for range rapid.IntRange(1, 100).Draw(t, "observations") {
 			more := rapid.Uint64Range(0, 200).Draw(t, "more")
 			at = at.Add(5 * time.Second)
-			allocated, sinceHeap, sinceProgram = allocated+more, sinceHeap+more, sinceProgram+more
+			allocated, sinceHeap, sinceBinary = allocated+more, sinceHeap+more, sinceBinary+more
 			var a action
 			s, a = decide(p, s, allocated, at)
 			if a != (action{}) && more > p.IdleBytes {
 				t.Fatalf("reclaimed while busy: %+v", a)
 			}
-			if a.heap && sinceHeap < p.HeapBytes || a.binary && sinceProgram < p.BinaryBytes {
+			if a.heap && sinceHeap < p.HeapBytes || a.binary && sinceBinary < p.BinaryBytes {
 				t.Fatalf("reclaimed too soon: %+v", a)
 			}
 			if !a.heap && more <= p.IdleBytes && sinceHeap >= p.HeapBytes {
@@ -69,7 +69,7 @@ func TestDecideProperties(t *testing.T) {
 				sinceHeap = 0
 			}
 			if a.binary {
-				sinceProgram = 0
+				sinceBinary = 0
 			}
 		}
 	})
@@ -89,7 +89,7 @@ func TestGCPercent(t *testing.T) {
 		{512 * mb, 1024 * mb, 14 * gb, 200},
 		{512 * mb, 8 * gb, 14 * gb, 300},
 		{512 * mb, 8 * gb, math.MaxInt64, 300},
-		{512 * mb, 8 * gb, 4 * gb, 100}, // a small machine
+		{512 * mb, 8 * gb, 4 * gb, 100}, // a small host
 		{3 * gb, 8 * gb, 8 * gb, 100},
 	} {
 		if got := gcPercent(DefaultPolicy(), c.live, c.recently, c.limit); got != c.want {
@@ -99,18 +99,18 @@ func TestGCPercent(t *testing.T) {
 }
 
 func TestAvailable(t *testing.T) {
-	const machine = "MemTotal:        1048576 kB\nMemFree: 1 kB\n"
+	const hostMeminfo = "MemTotal:        1048576 kB\nMemFree: 1 kB\n"
 	for name, c := range map[string]struct {
 		files map[string]string
 		want  uint64
 	}{
 		"nothing known": {nil, 0},
-		"the machine":   {map[string]string{"proc/meminfo": machine, "proc/self/cgroup": "0::/\n"}, 1 << 30},
-		"cgroup v1": {map[string]string{"proc/meminfo": machine, "proc/self/cgroup": "4:memory:/a/b\n0::/\n",
+		"the host":      {map[string]string{"proc/meminfo": hostMeminfo, "proc/self/cgroup": "0::/\n"}, 1 << 30},
+		"cgroup v1": {map[string]string{"proc/meminfo": hostMeminfo, "proc/self/cgroup": "4:memory:/a/b\n0::/\n",
 			"sys/fs/cgroup/memory/a/b/memory.stat": "cache 5\nhierarchical_memory_limit 536870912\n"}, 512 << 20},
-		"cgroup v1 without a limit": {map[string]string{"proc/meminfo": machine, "proc/self/cgroup": "4:memory:/\n",
+		"cgroup v1 without a limit": {map[string]string{"proc/meminfo": hostMeminfo, "proc/self/cgroup": "4:memory:/\n",
 			"sys/fs/cgroup/memory/memory.stat": "hierarchical_memory_limit 9223372036854771712\n"}, 1 << 30},
-		"the group above in cgroup v2": {map[string]string{"proc/meminfo": machine, "proc/self/cgroup": "0::/a/b\n",
+		"the group above in cgroup v2": {map[string]string{"proc/meminfo": hostMeminfo, "proc/self/cgroup": "0::/a/b\n",
 			"sys/fs/cgroup/a/b/memory.max": "max\n", "sys/fs/cgroup/a/memory.max": "268435456\n"}, 256 << 20},
 	} {
 		root := t.TempDir()
@@ -129,8 +129,8 @@ func TestAvailable(t *testing.T) {
 	}
 }
 
-// programResident returns the resident memory of this program's read-only mappings.
-func programResident(t *testing.T) (kib int) {
+// binaryResident returns the resident memory of this binary's read-only mappings.
+func binaryResident(t *testing.T) (kib int) {
 	t.Helper()
 	path, err := os.Readlink("/proc/self/exe")
 	if err != nil {
@@ -156,11 +156,11 @@ func programResident(t *testing.T) (kib int) {
 }
 
 func TestReleaseBinaryPages(t *testing.T) {
-	before := programResident(t)
+	before := binaryResident(t)
 	if err := ReleaseBinary(); err != nil {
 		t.Fatal(err)
 	}
-	if after := programResident(t); before == 0 || after >= before {
-		t.Errorf("resident of the program: %d KiB before, %d KiB after", before, after)
+	if after := binaryResident(t); before == 0 || after >= before {
+		t.Errorf("resident memory of the binary: %d KiB before, %d KiB after", before, after)
 	}
 }

@@ -18,7 +18,7 @@ func TestArgumentsOfARunningProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := Arguments(cmd.Process.Pid); got != nil {
-		t.Errorf("got %q of a process that has ended", got)
+		t.Errorf("got %q of a process that has exited", got)
 	}
 }
 

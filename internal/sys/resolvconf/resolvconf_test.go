@@ -13,7 +13,7 @@ func TestFind(t *testing.T) {
 	}{
 		{"systemd-resolved", "# stub\nnameserver 127.0.0.53\noptions edns0 trust-ad\nsearch example.org\n", "nameserver 192.0.2.53\n", true},
 		{"an ordinary server", "nameserver 192.0.2.1\n", "nameserver 192.0.2.53\n", false},
-		{"a server beside it", "nameserver 127.0.0.53\nnameserver 192.0.2.1\n", "nameserver 192.0.2.53\n", false},
+		{"a server alongside it", "nameserver 127.0.0.53\nnameserver 192.0.2.1\n", "nameserver 192.0.2.53\n", false},
 		{"systemd-resolved without servers", "nameserver 127.0.0.53\n", "# No DNS servers known.\n", false},
 		{"no file of systemd-resolved", "nameserver 127.0.0.53\n", "", false},
 	} {

@@ -36,6 +36,6 @@ func TestListenReplacesAnAbandonedSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(entries) != 1 {
-		t.Errorf("the folder has %v, want the socket alone", entries)
+		t.Errorf("the directory has %v, want the socket alone", entries)
 	}
 }

@@ -85,11 +85,11 @@ func TestLimitsOfResizedPods(t *testing.T) {
 		now     *corev1.Pod
 		allowed bool
 	}{
-		"memory, beside a CPU limit from before": {podOf(container("4", "128Mi"), container("100m", "64Mi")), true},
-		"too much memory":                        {podOf(container("4", "2Gi"), container("100m", "64Mi")), false},
-		"less CPU, but still too much":           {podOf(container("3", "64Mi"), container("100m", "64Mi")), false},
-		"less CPU":                               {podOf(container("1", "64Mi"), container("100m", "64Mi")), true},
-		"too little CPU":                         {podOf(container("4", "64Mi"), container("10m", "64Mi")), false},
+		"memory, with an existing CPU limit": {podOf(container("4", "128Mi"), container("100m", "64Mi")), true},
+		"too much memory":                    {podOf(container("4", "2Gi"), container("100m", "64Mi")), false},
+		"less CPU, but still too much":       {podOf(container("3", "64Mi"), container("100m", "64Mi")), false},
+		"less CPU":                           {podOf(container("1", "64Mi"), container("100m", "64Mi")), true},
+		"too little CPU":                     {podOf(container("4", "64Mi"), container("10m", "64Mi")), false},
 	} {
 		if err := validate(t, plugin, "pods", "resize", c.now, earlier); (err == nil) != c.allowed {
 			t.Errorf("%s: %v", name, err)

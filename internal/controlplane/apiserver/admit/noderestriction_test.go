@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// nodeWrites passes a write of node "n" to the plugin and returns why it was refused.
+// nodeWrites passes a write of node "n" to the plugin and returns why it was rejected.
 func nodeWrites(t *testing.T, subresource string, obj, old runtime.Object) string {
 	t.Helper()
 	plugin := NewNodeRestriction(NodeObjects{

@@ -17,26 +17,26 @@ import (
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 )
 
-// authority issues the certificates of clients or proxies.
-type authority struct {
+// testCA issues the certificates of clients or proxies.
+type testCA struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-func newAuthority(t testing.TB, name string) authority {
+func newTestCA(t testing.TB, name string) testCA {
 	key := newKey(t)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	return authority{sign(t, template, template, key, key), key}
+	return testCA{sign(t, template, template, key, key), key}
 }
 
-func (a authority) pem() []byte {
+func (a testCA) pem() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
 }
 
-func (a authority) issue(t testing.TB, name string, validity time.Duration) *x509.Certificate {
+func (a testCA) issue(t testing.TB, name string, validity time.Duration) *x509.Certificate {
 	return sign(t, &x509.Certificate{
 		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name, Organization: []string{"team"}},
 		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(validity), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -72,7 +72,7 @@ func request(c *x509.Certificate, headers ...string) *http.Request {
 	return r
 }
 
-func newAuthenticator(t testing.TB, clients, proxies authority) authenticator.Request {
+func newAuthenticator(t testing.TB, clients, proxies testCA) authenticator.Request {
 	a, err := New(Config{ClientCA: clients.pem(), ProxyCA: proxies.pem(), ProxyNames: []string{"front"}})
 	if err != nil {
 		t.Fatal(err)
@@ -81,11 +81,11 @@ func newAuthenticator(t testing.TB, clients, proxies authority) authenticator.Re
 }
 
 func TestCertificates(t *testing.T) {
-	clients, proxies := newAuthority(t, "clients"), newAuthority(t, "proxies")
+	clients, proxies := newTestCA(t, "clients"), newTestCA(t, "proxies")
 	a := newAuthenticator(t, clients, proxies)
 	alice, front := clients.issue(t, "alice", time.Hour), proxies.issue(t, "front", time.Hour)
 	for _, c := range []struct {
-		name, want string // want "": refused
+		name, want string // want "": rejected
 		request    *http.Request
 	}{
 		{"client", "alice", request(alice)},
@@ -93,8 +93,8 @@ func TestCertificates(t *testing.T) {
 		{"client that names another user", "alice", request(alice, "X-Remote-User", "admin")},
 		{"proxy", "bob", request(front, "X-Remote-User", "bob")},
 		{"proxy, for another user", "carol", request(front, "X-Remote-User", "carol")},
-		{"proxy that names nobody", "", request(front)},
-		{"client of a stranger", "", request(newAuthority(t, "clients").issue(t, "alice", time.Hour))},
+		{"proxy that names no user", "", request(front)},
+		{"client of a stranger", "", request(newTestCA(t, "clients").issue(t, "alice", time.Hour))},
 	} {
 		response, ok, _ := a.AuthenticateRequest(c.request)
 		if got := ok && response.User.GetName() == c.want; got != (c.want != "") {
@@ -105,11 +105,11 @@ func TestCertificates(t *testing.T) {
 
 func TestExpiredCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clients := newAuthority(t, "clients")
-		a := newAuthenticator(t, clients, newAuthority(t, "proxies"))
+		clients := newTestCA(t, "clients")
+		a := newAuthenticator(t, clients, newTestCA(t, "proxies"))
 		alice := clients.issue(t, "alice", 10*time.Second)
 		if _, ok, err := a.AuthenticateRequest(request(alice)); !ok {
-			t.Fatal("a valid certificate is refused:", err)
+			t.Fatal("a valid certificate is rejected:", err)
 		}
 		time.Sleep(11 * time.Second)
 		if _, ok, _ := a.AuthenticateRequest(request(alice)); ok {
@@ -119,8 +119,8 @@ func TestExpiredCertificate(t *testing.T) {
 }
 
 func BenchmarkCertificate(b *testing.B) {
-	clients := newAuthority(b, "clients")
-	a := newAuthenticator(b, clients, newAuthority(b, "proxies"))
+	clients := newTestCA(b, "clients")
+	a := newAuthenticator(b, clients, newTestCA(b, "proxies"))
 	r := request(clients.issue(b, "alice", time.Hour))
 	b.ReportAllocs()
 	for b.Loop() {

@@ -69,7 +69,7 @@ func TestDefaultRolesMatchUpstream(t *testing.T) {
 			}
 			for _, list := range [][]string{rule.Verbs, rule.APIGroups, rule.Resources, rule.ResourceNames, rule.NonResourceURLs} {
 				if !slices.IsSorted(list) {
-					t.Errorf("%s: %v is not in the stock order", r.Name, list)
+					t.Errorf("%s: %v is not in the upstream order", r.Name, list)
 				}
 			}
 		}

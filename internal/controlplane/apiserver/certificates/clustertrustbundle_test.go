@@ -25,7 +25,7 @@ func TestBundleNames(t *testing.T) {
 			wrong = append(wrong, err.Field)
 		}
 		if got := strings.Join(wrong, " "); got != c.want {
-			t.Errorf("%+v: refused %s", c, got)
+			t.Errorf("%+v: rejected %s", c, got)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestEventNames(t *testing.T) {
 	for _, c := range []struct {
 		group string
 		meta  metav1.ObjectMeta
-		want  []string // the faulty fields
+		want  []string // the invalid fields
 	}{
 		{"", metav1.ObjectMeta{Name: "A_b", GenerateName: "C_d"}, nil},
 		{"events.k8s.io", metav1.ObjectMeta{Name: "a.b", GenerateName: "c-"}, nil},

@@ -143,6 +143,6 @@ func TestNodeAndNamespaceOnServer(t *testing.T) {
 		t.Errorf("%+v", ns)
 	}
 	if _, err := client.Namespaces().Patch(ctx, ns.Name, types.MergePatchType, []byte(`{"metadata":{"finalizers":["plain"]}}`), metav1.PatchOptions{}); !apierrors.IsInvalid(err) {
-		t.Errorf("a finalizer that nobody owns: %v", err)
+		t.Errorf("a finalizer without an owner: %v", err)
 	}
 }

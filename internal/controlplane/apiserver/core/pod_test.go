@@ -30,10 +30,10 @@ func TestPodGrace(t *testing.T) {
 		{"the spec's", scheduled(seconds(40), v1.PodRunning), nil, 40},
 		{"asked for", scheduled(seconds(40), v1.PodRunning), seconds(5), 5},
 		{"asked for more", scheduled(seconds(40), v1.PodRunning), seconds(50), 50},
-		{"at once", scheduled(seconds(40), v1.PodRunning), seconds(0), 0},
+		{"immediate", scheduled(seconds(40), v1.PodRunning), seconds(0), 0},
 		{"negative", scheduled(seconds(40), v1.PodRunning), seconds(-1), 1},
 		{"negative in the spec", scheduled(seconds(-7), v1.PodRunning), nil, 1},
-		{"nothing said", scheduled(nil, v1.PodRunning), nil, 0},
+		{"unspecified", scheduled(nil, v1.PodRunning), nil, 0},
 		{"not scheduled", &v1.Pod{Spec: v1.PodSpec{TerminationGracePeriodSeconds: seconds(40)}}, seconds(9), 0},
 		{"succeeded", scheduled(seconds(40), v1.PodSucceeded), nil, 0},
 		{"failed", scheduled(seconds(40), v1.PodFailed), seconds(9), 0},
@@ -117,7 +117,7 @@ func TestStopSignal(t *testing.T) {
 		}
 	}
 	signals := respond(t, nil, `spec: {os: {name: linux}, containers: [{name: a, image: i, lifecycle: {stopSignal: SIGFOO}}]}`)
-	if n := strings.Count(signals, `"SIG`); n != 66 { // 65 names, and the refused one
+	if n := strings.Count(signals, `"SIG`); n != 66 { // 65 names, and the rejected one
 		t.Errorf("%d signals: %s", n, signals)
 	}
 }
@@ -173,7 +173,7 @@ func TestNoOpUpdateIsAccepted(t *testing.T) {
 		r.Default(pod)
 		r.Prepare(ctx, pod)
 		if len(r.Check(ctx, pod)) > 0 {
-			rt.Skip("refused at creation")
+			rt.Skip("rejected at creation")
 		}
 		created++
 		r.Default(pod) // as it is read back

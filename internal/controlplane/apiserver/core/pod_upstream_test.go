@@ -29,7 +29,7 @@ import (
 //
 // testdata/*.txt is cases: "== name [op] [kind]", a YAML patch of a small valid
 // object (for an update: of the old one, "@new", of the new one), "---", and the
-// answer. The responses were recorded from upstream strategies, not written by hand.
+// response. The responses were recorded from upstream strategies, not written by hand.
 // Ops: create (errors and warnings), prepare and default (the object), row, and
 // each way of updating.
 func TestMatchesUpstream(t *testing.T) {
@@ -47,12 +47,12 @@ func TestMatchesUpstream(t *testing.T) {
 				head, body, _ := strings.Cut(c, "\n")
 				patch, want, ok := strings.Cut(body, "---\n")
 				if !ok {
-					t.Fatalf("%s: no answer recorded", head)
+					t.Fatalf("%s: no response recorded", head)
 				}
 				t.Run(strings.ReplaceAll(head, " ", "_"), func(t *testing.T) {
 					got := respond(t, strings.Fields(head)[1:], patch)
 					if diff := cmp.Diff(strings.TrimSpace(comparable(want)), strings.TrimSpace(comparable(got))); diff != "" {
-						t.Errorf("-stock +ours:\n%s", diff)
+						t.Errorf("-upstream +ours:\n%s", diff)
 					}
 				})
 			}
@@ -60,7 +60,7 @@ func TestMatchesUpstream(t *testing.T) {
 	}
 }
 
-// structValue is a refused value that is not a single one.
+// structValue is a rejected value that is not a single one.
 var structValue = regexp.MustCompile(`(?m)( value: )[\[{].*[\]}](: |$)`)
 
 // comparable elides struct values and the diff of a rejected update, where upstream prints Go field names and we print

@@ -102,7 +102,7 @@ func TestCancelUnblocksReader(t *testing.T) {
 
 func TestPanicIsAnError(t *testing.T) {
 	if _, err := client(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }).Get("https://host/"); err == nil {
-		t.Error("a panic before the answer was taken for one")
+		t.Error("a panic before the response returned no error")
 	}
 	resp, err := client(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "half"); panic(http.ErrAbortHandler) }).Get("https://host/")
 	if err != nil {
@@ -110,7 +110,7 @@ func TestPanicIsAnError(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if _, err := io.ReadAll(resp.Body); err == nil {
-		t.Error("a cut answer was taken for a whole one")
+		t.Error("a truncated response was treated as complete")
 	}
 }
 
@@ -133,12 +133,12 @@ func TestBackPressure(t *testing.T) {
 	}
 	select {
 	case err := <-done:
-		t.Fatalf("8 MiB were written with nobody reading (%v)", err)
+		t.Fatalf("8 MiB were written without a reader (%v)", err)
 	default:
 	}
 	resp.Body.Close()
 	if err := <-done; err == nil {
-		t.Error("the writer was not told that the reader went")
+		t.Error("the writer was not notified that the reader closed")
 	}
 }
 

@@ -123,7 +123,7 @@ func TestHooksHandleArbitraryObjects(t *testing.T) {
 				s.update(op, obj.DeepCopyObject(), old.DeepCopyObject())
 			}
 			s.update("update", obj.DeepCopyObject(), old.DeepCopyObject())
-			s.said = nil
+			s.warnings = nil
 		})
 	})
 }

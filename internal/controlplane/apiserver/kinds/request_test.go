@@ -51,13 +51,13 @@ func resources() []resource.Resource {
 	)
 }
 
-// A server answers requests for one kind as ours does, without storing anything.
+// A server handles requests for one kind as ours does, without storing anything.
 type server struct {
 	resource.Resource
-	said []string
+	warnings []string
 }
 
-func (s *server) AddWarning(_, text string) { s.said = append(s.said, text) }
+func (s *server) AddWarning(_, text string) { s.warnings = append(s.warnings, text) }
 
 func (s *server) request(op string) context.Context {
 	info := &request.RequestInfo{
@@ -115,7 +115,7 @@ func (s *server) create(obj runtime.Object) string {
 		errs = append(errs, s.Check(ctx, obj)...)
 	}
 	if len(errs) == 0 && s.Warn != nil {
-		s.said = append(s.said, s.Warn(ctx, obj)...)
+		s.warnings = append(s.warnings, s.Warn(ctx, obj)...)
 	}
 	return s.outcome(errs)
 }
@@ -173,7 +173,7 @@ func (s *server) update(op string, obj, old runtime.Object) string {
 		errs = append(errs, u.CheckUpdate(ctx, obj, old)...)
 	}
 	if len(errs) == 0 && u.WarnUpdate != nil {
-		s.said = append(s.said, u.WarnUpdate(ctx, obj, old)...)
+		s.warnings = append(s.warnings, u.WarnUpdate(ctx, obj, old)...)
 	}
 	return s.outcome(errs)
 }
@@ -186,7 +186,7 @@ func (s *server) outcome(errs field.ErrorList) string {
 	}
 	slices.Sort(lines)
 	lines = slices.Compact(lines)
-	for _, w := range s.said {
+	for _, w := range s.warnings {
 		lines = append(lines, "warning: "+w)
 	}
 	if len(lines) == 0 {

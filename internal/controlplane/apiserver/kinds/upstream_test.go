@@ -22,7 +22,7 @@ import (
 //
 // A file of testdata is a valid object and cases: "== name [op]", a YAML patch of
 // it (for an update: of the old one; what follows "@new" is a patch of that),
-// "---", and the answer. The responses were recorded from upstream strategies and
+// "---", and the response. The responses were recorded from upstream strategies and
 // printers, not written by hand. Ops: create, default, prepare and updated (the
 // object that the server makes of it), row, columns, update, and each subresource.
 func TestMatchesUpstream(t *testing.T) {
@@ -44,13 +44,13 @@ func TestMatchesUpstream(t *testing.T) {
 				head, body, _ := strings.Cut(c, "\n")
 				patch, want, ok := strings.Cut("\n"+body, "\n---\n")
 				if !ok {
-					t.Fatalf("%s: no answer recorded", head)
+					t.Fatalf("%s: no response recorded", head)
 				}
 				name, op, _ := strings.Cut(head, " ")
 				t.Run(name, func(t *testing.T) {
 					got := respond(t, base, op, patch+"\n")
 					if diff := cmp.Diff(strings.TrimSpace(comparable(want)), strings.TrimSpace(comparable(got))); diff != "" {
-						t.Errorf("-stock +ours:\n%s", diff)
+						t.Errorf("-upstream +ours:\n%s", diff)
 					}
 				})
 			}
@@ -59,7 +59,7 @@ func TestMatchesUpstream(t *testing.T) {
 }
 
 var (
-	// structValue is a refused value that is not a single one.
+	// structValue is a rejected value that is not a single one.
 	structValue = regexp.MustCompile(`(?m)( value: )(?:[\[{].*[\]}]|null)(: |$)`)
 	// changedValue matches a value that was rejected because the field is immutable.
 	changedValue = regexp.MustCompile(`(?m)( value: ).*(: field is immutable)$`)

@@ -14,7 +14,7 @@ func TestNamesAreVersionAndGroup(t *testing.T) {
 		{"", "v1.a.b", ""},
 		{"v2.a.b", "", `metadata.name: Invalid value: "v2.a.b": ` + rule},
 		{"v1.a.b", "v1", `metadata.generateName: Invalid value: "v1": ` + rule},
-		{"a/b", "", ""}, // no path segment: refused as for every kind
+		{"a/b", "", ""}, // no path segment: rejected as for every kind
 	} {
 		service := &registrationv1.APIService{
 			ObjectMeta: metav1.ObjectMeta{Name: c.name, GenerateName: c.generate},

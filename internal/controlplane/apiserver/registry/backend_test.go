@@ -18,7 +18,7 @@ import (
 )
 
 // The first use of a custom resource begins a watch in etcd. The watch caches of other resources still learn that they
-// are up to date, even if nobody stores anything afterwards.
+// are up to date, even if nothing is written afterwards.
 func TestCustomResourceDoesNotDelayOthers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// selectorsSeen answers with the selectors that it is asked about.
+// selectorsSeen responds with the selectors that it is asked about.
 var selectorsSeen = authorizer.AuthorizerFunc(func(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
 	var seen []string
 	fields, _ := a.GetFieldSelector()

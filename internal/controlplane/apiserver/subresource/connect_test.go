@@ -62,9 +62,9 @@ func TestSession(t *testing.T) {
 		node http.Handler
 		want string // of the error; "" for none
 	}{
-		"echo":      {http.HandlerFunc(echo), ""},
-		"a refusal": {http.HandlerFunc(reject), "unable to upgrade streaming request: websocket: bad handshake (500 Internal Server Error): container not found"},
-		"older":     {older{}, ""},
+		"echo":        {http.HandlerFunc(echo), ""},
+		"a rejection": {http.HandlerFunc(reject), "unable to upgrade streaming request: websocket: bad handshake (500 Internal Server Error): container not found"},
+		"older":       {older{}, ""},
 	} {
 		for _, inProcess := range []bool{true, false} {
 			if name == "older" && inProcess {

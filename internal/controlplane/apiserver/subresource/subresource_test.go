@@ -96,7 +96,7 @@ func must(u *url.URL, err error) *url.URL {
 func TestBudget(t *testing.T) {
 	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "b", Generation: 2}}
 	if _, err := decrement(b, "p", metav1.Now()); !apierrors.IsTooManyRequests(err) {
-		t.Errorf("a budget nobody looked at yet: %v", err)
+		t.Errorf("a budget that has not been observed yet: %v", err)
 	}
 	b.Status = policyv1.PodDisruptionBudgetStatus{ObservedGeneration: 2, CurrentHealthy: 2, DesiredHealthy: 2}
 	_, err := decrement(b, "p", metav1.Now())

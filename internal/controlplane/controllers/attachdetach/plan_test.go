@@ -36,7 +36,7 @@ func TestPlanAttachesWhatIsWantedAndDetachesItsOwn(t *testing.T) {
 		t.Errorf("attaches %v, want %v", got, want)
 	}
 	if got, want := names(d.detach), []string{attachmentName(left, "n")}; !slices.Equal(got, want) {
-		t.Errorf("detaches %v, want %v: nobody else's", got, want)
+		t.Errorf("detaches %v, want %v and no others", got, want)
 	}
 }
 
@@ -45,6 +45,6 @@ func TestPlanGivesAVolumeToOneNode(t *testing.T) {
 	elsewhere := newAttachment(attachmentName(volume, "other"), volume, "other")
 	d := plan(view{name: "n", node: &v1.Node{}, wanted: map[string]wantedVolume{attachmentName(volume, "n"): {volume: volume}}}, []*storagev1.VolumeAttachment{elsewhere})
 	if len(d.attach) != 0 || len(d.rejected) != 1 {
-		t.Errorf("attached elsewhere: attaches %v, refuses %d, want one refusal", names(d.attach), len(d.rejected))
+		t.Errorf("attached elsewhere: attaches %v, rejects %d, want one rejection", names(d.attach), len(d.rejected))
 	}
 }

@@ -67,7 +67,7 @@ func TestDecisions(t *testing.T) {
 		"within tolerance":                    {autoscaler(1, 10, cpu(50)), 2, []string{"54", "54"}, 0, 2, "ValidMetricFound"},
 		"half the target":                     {autoscaler(1, 10, cpu(50)), 4, []string{"25", "25", "25", "25"}, 0, 4, "ValidMetricFound"}, // scale-down stabilization keeps the initial 4
 		"no faster than double":               {autoscaler(1, 100, cpu(10)), 3, []string{"100", "100", "100"}, 0, 6, "ScaleUpLimit"},
-		"four at once from one":               {autoscaler(1, 100, cpu(10)), 1, []string{"100"}, 0, 4, "ScaleUpLimit"},
+		"four in one step from one":           {autoscaler(1, 100, cpu(10)), 1, []string{"100"}, 0, 4, "ScaleUpLimit"},
 		"not over the maximum":                {autoscaler(1, 3, cpu(50)), 2, []string{"100", "100"}, 0, 3, "TooManyReplicas"},
 		"above the maximum, whatever is used": {autoscaler(1, 3, cpu(50)), 5, nil, 0, 3, ""},
 		"below the minimum":                   {autoscaler(2, 5, cpu(50)), 1, nil, 0, 2, ""},
@@ -93,7 +93,7 @@ func TestDecisions(t *testing.T) {
 				t.Errorf("%d replicas, want %d: %v, %+v", got, c.want, out.Err, out.Status.Conditions)
 			}
 			if c.reason != "" && !hasReason(out.Status, c.reason) {
-				t.Errorf("no condition says %s: %+v", c.reason, out.Status.Conditions)
+				t.Errorf("no condition has reason %s: %+v", c.reason, out.Status.Conditions)
 			}
 		})
 	}
@@ -158,17 +158,17 @@ func TestBehavior(t *testing.T) {
 		history          History
 		want             int32
 	}{
-		"two pods a minute":                {rules(0, maximum, pods(2, 60)), rules(0, maximum, percent(100, 15)), 3, 9, History{}, 5},
-		"two were added just now":          {rules(0, maximum, pods(2, 60)), rules(0, maximum, percent(100, 15)), 5, 9, History{up: []event{{2, start.Add(-30 * time.Second)}}}, 5},
-		"that was long ago":                {rules(0, maximum, pods(2, 60)), rules(0, maximum, percent(100, 15)), 5, 9, History{up: []event{{2, start.Add(-90 * time.Second)}}}, 7},
-		"the larger of two policies":       {rules(0, maximum, pods(1, 60), percent(100, 60)), rules(0, maximum), 4, 20, History{}, 8},
-		"the smaller of two policies":      {rules(0, minimum, pods(1, 60), percent(100, 60)), rules(0, maximum), 4, 20, History{}, 5},
-		"as many pods as a number can say": {rules(0, maximum, pods(math.MaxInt32, 60)), rules(0, maximum), 4, 20, History{}, 20},
-		"never up":                         {rules(0, never), rules(0, maximum, percent(100, 15)), 4, 20, History{}, 4},
-		"never down":                       {rules(0, maximum, percent(100, 15)), rules(0, never), 4, 1, History{}, 4},
-		"a tenth down":                     {rules(0, maximum, percent(100, 15)), rules(0, maximum, percent(10, 60)), 20, 1, History{}, 18},
-		"the lowest of the up window":      {rules(120, maximum, percent(900, 15)), rules(0, maximum, percent(100, 15)), 2, 9, History{recommended: []event{{3, start.Add(-time.Minute)}}}, 3},
-		"the highest of the down window":   {rules(0, maximum, percent(900, 15)), rules(120, maximum, percent(100, 15)), 9, 2, History{recommended: []event{{7, start.Add(-time.Minute)}}}, 7},
+		"two pods a minute":              {rules(0, maximum, pods(2, 60)), rules(0, maximum, percent(100, 15)), 3, 9, History{}, 5},
+		"two were added just now":        {rules(0, maximum, pods(2, 60)), rules(0, maximum, percent(100, 15)), 5, 9, History{up: []event{{2, start.Add(-30 * time.Second)}}}, 5},
+		"that was long ago":              {rules(0, maximum, pods(2, 60)), rules(0, maximum, percent(100, 15)), 5, 9, History{up: []event{{2, start.Add(-90 * time.Second)}}}, 7},
+		"the larger of two policies":     {rules(0, maximum, pods(1, 60), percent(100, 60)), rules(0, maximum), 4, 20, History{}, 8},
+		"the smaller of two policies":    {rules(0, minimum, pods(1, 60), percent(100, 60)), rules(0, maximum), 4, 20, History{}, 5},
+		"a policy of MaxInt32 pods":      {rules(0, maximum, pods(math.MaxInt32, 60)), rules(0, maximum), 4, 20, History{}, 20},
+		"never up":                       {rules(0, never), rules(0, maximum, percent(100, 15)), 4, 20, History{}, 4},
+		"never down":                     {rules(0, maximum, percent(100, 15)), rules(0, never), 4, 1, History{}, 4},
+		"a tenth down":                   {rules(0, maximum, percent(100, 15)), rules(0, maximum, percent(10, 60)), 20, 1, History{}, 18},
+		"the lowest of the up window":    {rules(120, maximum, percent(900, 15)), rules(0, maximum, percent(100, 15)), 2, 9, History{recommended: []event{{3, start.Add(-time.Minute)}}}, 3},
+		"the highest of the down window": {rules(0, maximum, percent(900, 15)), rules(120, maximum, percent(100, 15)), 9, 2, History{recommended: []event{{7, start.Add(-time.Minute)}}}, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := limit(&v2.HorizontalPodAutoscalerBehavior{ScaleUp: c.up, ScaleDown: c.down}, bounds{c.current, c.desired, 1, 30}, c.history, start)

@@ -22,13 +22,13 @@ import (
 
 var now = time.Unix(1_800_000_000, 0)
 
-type authority struct {
+type testCA struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-func (a authority) Certificate() *x509.Certificate { return a.cert }
-func (a authority) Key() crypto.Signer             { return a.key }
+func (a testCA) Certificate() *x509.Certificate { return a.cert }
+func (a testCA) Key() crypto.Signer             { return a.key }
 
 func newKey(t *testing.T) *ecdsa.PrivateKey {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -38,7 +38,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-func newAuthority(t *testing.T) authority {
+func newTestCA(t *testing.T) testCA {
 	key := newKey(t)
 	ca := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: now.Add(-time.Hour), NotAfter: now.Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	der, err := x509.CreateCertificate(rand.Reader, ca, ca, key.Public(), key)
@@ -49,7 +49,7 @@ func newAuthority(t *testing.T) authority {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return authority{cert, key}
+	return testCA{cert, key}
 }
 
 func node(change ...func(*x509.CertificateRequest)) *x509.CertificateRequest {
@@ -76,15 +76,15 @@ func TestCheck(t *testing.T) {
 		ours    bool
 		problem string
 	}{
-		"user":                   {certificatesv1.KubeAPIServerClientSignerName, node(user), client, true, ""},
-		"user, to serve":         {certificatesv1.KubeAPIServerClientSignerName, node(user), serving, true, "invalid usage for client certificate: server auth"},
-		"user, for nothing":      {certificatesv1.KubeAPIServerClientSignerName, node(user), nil, true, "missing required usage for client certificate: client auth"},
-		"node":                   {certificatesv1.KubeAPIServerClientKubeletSignerName, node(), client, true, ""},
-		"node with an address":   {certificatesv1.KubeAPIServerClientKubeletSignerName, node(withIP), client, true, "IP subjectAltNames are not allowed"},
-		"user as node":           {certificatesv1.KubeAPIServerClientKubeletSignerName, node(user), client, true, "subject organization is not system:nodes"},
-		"node serves":            {certificatesv1.KubeletServingSignerName, node(withIP), serving, true, ""},
-		"node serves nowhere":    {certificatesv1.KubeletServingSignerName, node(), serving, true, "DNS or IP subjectAltName is required"},
-		"somebody else's signer": {"example.com/mine", node(user), client, false, ""},
+		"user":                 {certificatesv1.KubeAPIServerClientSignerName, node(user), client, true, ""},
+		"user, to serve":       {certificatesv1.KubeAPIServerClientSignerName, node(user), serving, true, "invalid usage for client certificate: server auth"},
+		"user, for nothing":    {certificatesv1.KubeAPIServerClientSignerName, node(user), nil, true, "missing required usage for client certificate: client auth"},
+		"node":                 {certificatesv1.KubeAPIServerClientKubeletSignerName, node(), client, true, ""},
+		"node with an address": {certificatesv1.KubeAPIServerClientKubeletSignerName, node(withIP), client, true, "IP subjectAltNames are not allowed"},
+		"user as node":         {certificatesv1.KubeAPIServerClientKubeletSignerName, node(user), client, true, "subject organization is not system:nodes"},
+		"node serves":          {certificatesv1.KubeletServingSignerName, node(withIP), serving, true, ""},
+		"node serves nowhere":  {certificatesv1.KubeletServingSignerName, node(), serving, true, "DNS or IP subjectAltName is required"},
+		"a third-party signer": {"example.com/mine", node(user), client, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ours, err := check(c.signer, c.request, c.usages)
@@ -100,7 +100,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestSign(t *testing.T) {
-	a := newAuthority(t)
+	a := newTestCA(t)
 	der, err := x509.CreateCertificateRequest(rand.Reader, node(withIP), newKey(t))
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestSign(t *testing.T) {
 	}
 	year, err := newTemplate(request, client, nil, a.cert.NotAfter, now)
 	if err != nil || year.NotAfter != a.cert.NotAfter {
-		t.Errorf("outlives its authority: %v, %v", year.NotAfter, err)
+		t.Errorf("outlives its CA: %v, %v", year.NotAfter, err)
 	}
 	if _, err := newTemplate(request, []certificatesv1.KeyUsage{"flying"}, nil, a.cert.NotAfter, now); err == nil {
 		t.Error("an unknown usage was taken")
@@ -178,7 +178,7 @@ func TestServingCertificateIsLimitedToTheNodesOwnNames(t *testing.T) {
 		"without a range":             {"new", []string{"new"}, []string{"10.42.1.1"}, false},
 		"a range that two claim":      {"thief", []string{"thief"}, []string{"10.42.2.1"}, false},
 		"and for whom it was claimed": {"other", []string{"other"}, []string{"10.42.2.1"}, false},
-		"nobody's":                    {"unknown", []string{"unknown"}, nil, false},
+		"an unknown node":             {"unknown", []string{"unknown"}, nil, false},
 	} {
 		r := &x509.CertificateRequest{Subject: pkix.Name{CommonName: "system:node:" + c.node}, DNSNames: c.names}
 		for _, a := range c.addrs {

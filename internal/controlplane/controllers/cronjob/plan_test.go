@@ -70,7 +70,7 @@ func TestPlan(t *testing.T) {
 		"suspended":        {cj: hourly(func(cj *batchv1.CronJob) { cj.Spec.Suspend = ptr(true) }), now: noon},
 		"forbidden":        {cj: hourly(running, policy(batchv1.ForbidConcurrent)), now: noon, events: "JobAlreadyActive", recheck: time.Hour + skew},
 		"replaced":         {cj: hourly(running, policy(batchv1.ReplaceConcurrent)), now: noon, start: "12:00", replace: 1, recheck: time.Hour + skew},
-		"beside":           {cj: hourly(running), now: noon, start: "12:00", recheck: time.Hour + skew},
+		"concurrent":       {cj: hourly(running), now: noon, start: "12:00", recheck: time.Hour + skew},
 		"no schedule":      {cj: hourly(schedule("x")), now: noon, events: "UnparseableSchedule"},
 		"never":            {cj: hourly(schedule("59 23 31 2 *")), now: noon, events: "InvalidSchedule"},
 		"no such zone":     {cj: hourly(func(cj *batchv1.CronJob) { cj.Spec.TimeZone = ptr("Mars/Base") }), now: noon, events: "UnknownTimeZone"},

@@ -195,7 +195,7 @@ func TestRecreateNeverRunsTwoTemplates(t *testing.T) {
 			if current, old := splitByTemplate(c.d, c.sets); current != nil && size(current) > 0 {
 				for _, rs := range old {
 					if rs.Status.Replicas+*rs.Status.TerminatingReplicas > 0 {
-						t.Fatalf("old pods beside new ones: %s", c.shown())
+						t.Fatalf("old pods alongside new ones: %s", c.shown())
 					}
 				}
 			}

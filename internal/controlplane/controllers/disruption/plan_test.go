@@ -87,6 +87,6 @@ func TestStaleDisruptionTargetCondition(t *testing.T) {
 	}
 	p.DeletionTimestamp = &metav1.Time{Time: now}
 	if _, has := staleIn(p, now); has {
-		t.Error("it is being deleted, as was said")
+		t.Error("it is being deleted, as announced")
 	}
 }

@@ -93,7 +93,7 @@ func TestGraph(t *testing.T) {
 				if o := before[uid]; o != nil {
 					for _, r := range o.owners {
 						if w := g.objects[r.UID]; w != nil && w.phase == emptying && o.blocks(r.UID) && !slices.Contains(look, r.UID) {
-							t.Fatalf("%s does not hear that %s is gone", r.UID, uid)
+							t.Fatalf("%s is not notified that %s is gone", r.UID, uid)
 						}
 					}
 				}

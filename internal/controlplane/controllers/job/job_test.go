@@ -210,7 +210,7 @@ func TestEveryPodIsCountedOnce(t *testing.T) {
 			}
 			c.step()
 			if n := len(c.running()); n > int(*j.Spec.Parallelism) {
-				t.Fatalf("%d pods at once", n)
+				t.Fatalf("%d concurrent pods", n)
 			}
 			st := c.job.Status
 			if int(st.Succeeded) > succeeded || int(st.Failed) > failed {

@@ -25,7 +25,7 @@ func TestEvictionsInAnOutage(t *testing.T) {
 		"two of three":                 {[]health{{1, 2}}, 2},
 		"a minority, one by one":       {[]health{{6, 5}}, 3},
 		"the only node":                {[]health{{0, 1}}, 0},
-		"the server is cut off":        {[]health{{1, 4}}, 0},
+		"the server is partitioned":    {[]health{{1, 4}}, 0},
 		"most of a large zone, slowly": {[]health{{11, 40}}, 1},
 		"a whole zone":                 {[]health{{0, 5}, {1, 0}}, 3},
 		"all zones":                    {[]health{{0, 2}, {0, 2}}, 0},

@@ -149,7 +149,7 @@ func TestPlanClaim(t *testing.T) {
 			"claim Pending; for example.com/p; ExternalProvisioning: Waiting for a volume to be created either by the external provisioner 'example.com/p' " +
 				"or manually by the system administrator. If volume creation is delayed, please verify that the provisioner is running and correctly registered.",
 		},
-		"is provided for at once": {
+		"is provisioned immediately": {
 			claimView{claim: claim("c", ofClass("now")), class: now},
 			"claim Pending; for example.com/p; ExternalProvisioning: Waiting for a volume to be created either by the external provisioner 'example.com/p' " +
 				"or manually by the system administrator. If volume creation is delayed, please verify that the provisioner is running and correctly registered.",

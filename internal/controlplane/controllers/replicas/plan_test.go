@@ -43,7 +43,7 @@ func TestPlanReachesTheWantedNumber(t *testing.T) {
 		for range 4 {
 			step := plan(s, active, nil, now)
 			if step.create > 0 && len(step.remove) > 0 || step.create > burst || len(step.remove) > burst {
-				t.Fatalf("makes %d and deletes %d at once", step.create, len(step.remove))
+				t.Fatalf("creates %d and deletes %d in one step", step.create, len(step.remove))
 			}
 			active = pods(len(active) + step.create - len(step.remove))
 		}
@@ -78,7 +78,7 @@ func TestStatus(t *testing.T) {
 	}
 	s.Status.Failure = failure
 	if again, _ := newStatus(s, active, 2, errors.New("another"), now.Add(time.Hour)); again.Failure != failure {
-		t.Error("a failure that goes on is written anew")
+		t.Error("a persistent failure is written again")
 	}
 	if good, _ := newStatus(s, active, 2, nil, now); good.Failure != nil {
 		t.Error("a failure stays after it is over")

@@ -54,8 +54,8 @@ func TestFindAndSurplus(t *testing.T) {
 		}
 	}
 	one := int32(1)
-	nobody := func(*appsv1.ControllerRevision) bool { return false }
-	if s := Surplus(others, &one, nobody); len(s) != 1 || s[0] != list[0] {
+	neverInUse := func(*appsv1.ControllerRevision) bool { return false }
+	if s := Surplus(others, &one, neverInUse); len(s) != 1 || s[0] != list[0] {
 		t.Errorf("surplus %v", s)
 	}
 	if s := Surplus(others, &one, func(r *appsv1.ControllerRevision) bool { return r == list[0] }); len(s) != 0 {

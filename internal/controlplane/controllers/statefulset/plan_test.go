@@ -140,7 +140,7 @@ func TestOrder(t *testing.T) {
 				before := slices.Clone(c.pods)
 				s := c.step()
 				if len(s.create)+len(s.remove) > 1 {
-					t.Fatalf("%d made and %d ended at once", len(s.create), len(s.remove))
+					t.Fatalf("%d created and %d deleted in one step", len(s.create), len(s.remove))
 				}
 				for _, p := range s.create {
 					o, _ := ordinalOf(c.set, p)
@@ -152,7 +152,7 @@ func TestOrder(t *testing.T) {
 				}
 				for _, p := range s.remove {
 					if slices.ContainsFunc(before, func(o *v1.Pod) bool { return o.DeletionTimestamp != nil && blocksDeletion(c.set, o, p) }) {
-						t.Fatalf("%s ended while another one was ending: %s", p.Name, c.shown())
+						t.Fatalf("%s was deleted while another pod was terminating: %s", p.Name, c.shown())
 					}
 				}
 			}
@@ -250,12 +250,12 @@ func TestParallelPodManagement(t *testing.T) {
 	c.set.Spec.UpdateStrategy.RollingUpdate.MaxUnavailable = ptr(intstr.FromInt32(2))
 	c.update = version{"r2", &v1.PodTemplateSpec{}}
 	if s := c.step(); len(s.remove) != 2 {
-		t.Fatalf("ends %d of at most two", len(s.remove))
+		t.Fatalf("deletes %d of at most two", len(s.remove))
 	}
 	c.settle()
 	c.set.Spec.Replicas = ptr(int32(0))
 	if s := c.step(); len(s.remove) != 3 {
-		t.Errorf("ends %d", len(s.remove))
+		t.Errorf("deletes %d", len(s.remove))
 	}
 }
 

@@ -33,7 +33,7 @@ func TestEvictIn(t *testing.T) {
 		"used up":               {[]v1.Taint{taint("a", time.Hour)}, []v1.Toleration{tolerate("a", 60)}, 0, false},
 		"the shortest counts":   {[]v1.Taint{taint("a", 0), taint("b", 0)}, []v1.Toleration{tolerate("a", 60), tolerate("b", 20)}, 20 * time.Second, false},
 		"one of two tolerated":  {[]v1.Taint{taint("a", 0), taint("b", 0)}, []v1.Toleration{tolerate("a", 60)}, 0, false},
-		"negative is at once":   {[]v1.Taint{taint("a", 0)}, []v1.Toleration{tolerate("a", -5)}, 0, false},
+		"negative is immediate": {[]v1.Taint{taint("a", 0)}, []v1.Toleration{tolerate("a", -5)}, 0, false},
 		"two for the same":      {[]v1.Taint{taint("a", 0)}, []v1.Toleration{tolerate("a"), tolerate("", 30)}, 30 * time.Second, false},
 		"since the pod is here": {[]v1.Taint{taint("a", 48*time.Hour)}, []v1.Toleration{tolerate("a", 2*24*3600)}, 24 * time.Hour, false},
 	} {

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// candidate runs until its context ends, and counts its terms.
+// candidate runs until its context is cancelled, and counts its terms.
 type candidate struct {
 	terms   atomic.Int32
 	leading atomic.Bool
@@ -57,7 +57,7 @@ func TestGracefulStopHandsOverImmediately(t *testing.T) {
 		first := start(ctx, t, client, "first", always(Several))
 		time.Sleep(time.Millisecond)
 		if !first.leading.Load() {
-			t.Fatal("nobody holds the lease, and it was not taken at once")
+			t.Fatal("the free lease was not acquired immediately")
 		}
 		ctx, stopSecond := context.WithCancel(t.Context())
 		second := start(ctx, t, client, "second", always(Several))
@@ -76,7 +76,7 @@ func TestGracefulStopHandsOverImmediately(t *testing.T) {
 	})
 }
 
-// A killed server releases nothing. Its next start takes the lease back at once, and others
+// A killed server releases nothing. Its next start takes the lease back immediately, and others
 // within the time that Several promises.
 func TestTheLeaseOfAKilledServer(t *testing.T) {
 	for identity, within := range map[string]time.Duration{"killed": time.Millisecond, "other": Several.Duration + 12*Several.Retry/5} {
@@ -122,7 +122,7 @@ func TestChangedPeriodsBeginANewTerm(t *testing.T) {
 	})
 }
 
-// A server that was paused, or whose API does not answer, must not lead when others may.
+// A server that was paused, or whose API does not respond, must not lead when others may.
 func TestLeaderStopsWhenLeaseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := time.Time{}
@@ -159,7 +159,7 @@ func TestLeaderStopsWhenLeaseIsLost(t *testing.T) {
 	})
 }
 
-// The only server leads on while the API does not answer: no other server could take over.
+// The only server keeps leading while the API does not respond: no other server could take over.
 func TestSingleServerToleratesSlowAPI(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset()

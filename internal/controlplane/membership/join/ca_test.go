@@ -35,7 +35,7 @@ func server(t *testing.T, a *pki.Authority, names []string, also ...*pki.Authori
 	return u
 }
 
-func authority(t *testing.T) *pki.Authority {
+func newTestCA(t *testing.T) *pki.Authority {
 	t.Helper()
 	a, err := pki.Open(t.TempDir())
 	if err != nil {
@@ -47,7 +47,7 @@ func authority(t *testing.T) *pki.Authority {
 // A server is trusted only if it presents the CA with the right hash and has a
 // certificate of that CA.
 func TestFetchCAVerifiesTheHash(t *testing.T) {
-	ours, theirs := authority(t), authority(t)
+	ours, theirs := newTestCA(t), newTestCA(t)
 	hash := pki.CertHash(ours.Certificate())
 	right := []string{ServerName}
 	got, err := fetchCA(t.Context(), server(t, ours, right, ours), hash)
@@ -55,16 +55,16 @@ func TestFetchCAVerifiesTheHash(t *testing.T) {
 		t.Fatalf("got %v, %v", got, err)
 	}
 	for what, c := range map[string]struct {
-		at   *url.URL
-		says string
+		at      *url.URL
+		wantErr string
 	}{
-		"another cluster's":           {server(t, theirs, right, theirs), "another cluster"},
-		"one that shows no authority": {server(t, ours, right), "another cluster"},
-		"one that only shows ours":    {server(t, theirs, right, ours), "unknown authority"},
-		"a certificate for others":    {server(t, ours, []string{"elsewhere"}, ours), "not kubernetes"},
+		"another cluster's":        {server(t, theirs, right, theirs), "another cluster"},
+		"one that shows no CA":     {server(t, ours, right), "another cluster"},
+		"one that only shows ours": {server(t, theirs, right, ours), "unknown authority"},
+		"a certificate for others": {server(t, ours, []string{"elsewhere"}, ours), "not kubernetes"},
 	} {
-		if _, err := fetchCA(t.Context(), c.at, hash); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, want %q", what, err, c.says)
+		if _, err := fetchCA(t.Context(), c.at, hash); err == nil || !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("%s: %v, want %q", what, err, c.wantErr)
 		}
 	}
 }

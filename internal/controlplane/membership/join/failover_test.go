@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// responsive is a server that answers every request with a status, after some time.
+// responsive is a server that responds to every request with a status, after some time.
 type responsive struct {
 	status int
 	after  time.Duration
@@ -28,7 +28,7 @@ func TestFailoverFromUnhealthyServer(t *testing.T) {
 		unready []string
 		want    string
 	}{
-		"it is cut off":            {responsive{status: 503}, []string{"a"}, "c"},
+		"it is partitioned":        {responsive{status: 503}, []string{"a"}, "c"},
 		"it hangs":                 {responsive{200, time.Minute}, []string{"a"}, "c"},
 		"its disk is full":         {responsive{status: 507}, nil, "c"},
 		"another one is down too":  {responsive{status: 503}, []string{"a", "c"}, "b"},

@@ -15,7 +15,7 @@ import (
 )
 
 func TestNodeCertificateIsNotAcceptedFromAnAPIServer(t *testing.T) {
-	ca := authority(t)
+	ca := newTestCA(t)
 	for commonName, accepted := range map[string]bool{"kube-apiserver": true, "system:node:kubernetes": false} {
 		c, err := ca.Serving(commonName, []string{ServerName}, nil)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestReachable(t *testing.T) {
-	a := authority(t)
+	a := newTestCA(t)
 	ca, err := cert.EncodeCertificates(a.Certificate())
 	if err != nil {
 		t.Fatal(err)
@@ -17,9 +17,9 @@ func TestReachable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody := listen(t)
-	nobody.Close()
-	for at, reachable := range map[string]bool{server(t, a, []string{ServerName}).Host: true, nobody.Addr().String(): false} {
+	closedListener := listen(t)
+	closedListener.Close()
+	for at, reachable := range map[string]bool{server(t, a, []string{ServerName}).Host: true, closedListener.Addr().String(): false} {
 		m := &Member{config: Config{Server: "https://" + at}, servers: openServers(t.TempDir(), at)}
 		m.cas.Store(cas)
 		err := m.Reachable(t.Context())

@@ -61,7 +61,7 @@ func TestAnotherServerIsFound(t *testing.T) {
 	}
 	second.Close()
 	if _, err := s.dial(t.Context(), "tcp", given); err == nil {
-		t.Error("connected to nobody")
+		t.Error("connected without a reachable server")
 	}
 }
 

@@ -57,7 +57,7 @@ func TestServersComeAndGo(t *testing.T) {
 	second, secondEnded := open(ctx, t, store.Client(), "b", "10.0.1.1")
 	await(t, first, "a", "b")
 	await(t, second, "a", "b")
-	stopSecond() // in order: the entry goes at once
+	stopSecond() // gracefully: the entry is removed immediately
 	<-secondEnded
 	await(t, first, "a")
 

@@ -27,14 +27,14 @@ func TestScore(t *testing.T) {
 		choice choice
 		want   int64
 	}{
-		"no claims":                               {choice{}, 0},
-		"unknown capacity":                        {choice{provision: []newVolume{{claim: claim("1Gi"), class: "a"}}}, 0},
-		"new volumes of a class share it":         {choice{provision: []newVolume{fresh("a", "10Gi", "100Gi"), fresh("a", "20Gi", "100Gi")}}, 70},
-		"together they need more than there is":   {choice{provision: []newVolume{fresh("a", "60Gi", "100Gi"), fresh("a", "60Gi", "100Gi")}}, 0},
-		"classes are averaged":                    {choice{provision: []newVolume{fresh("a", "10Gi", "100Gi"), fresh("b", "25Gi", "100Gi")}}, 83},
-		"existing volumes that fit closely":       {choice{match: []boundClaim{existing("a", "10Gi", "10Gi")}}, 0},
-		"existing volumes are added up":           {choice{match: []boundClaim{existing("a", "10Gi", "40Gi"), existing("a", "10Gi", "60Gi")}}, 80},
-		"beside existing ones, new ones are free": {choice{match: []boundClaim{existing("a", "10Gi", "20Gi")}, provision: []newVolume{fresh("b", "1Gi", "100Gi")}}, 50},
+		"no claims":                                  {choice{}, 0},
+		"unknown capacity":                           {choice{provision: []newVolume{{claim: claim("1Gi"), class: "a"}}}, 0},
+		"new volumes of a class share it":            {choice{provision: []newVolume{fresh("a", "10Gi", "100Gi"), fresh("a", "20Gi", "100Gi")}}, 70},
+		"together they need more than there is":      {choice{provision: []newVolume{fresh("a", "60Gi", "100Gi"), fresh("a", "60Gi", "100Gi")}}, 0},
+		"classes are averaged":                       {choice{provision: []newVolume{fresh("a", "10Gi", "100Gi"), fresh("b", "25Gi", "100Gi")}}, 83},
+		"existing volumes that fit closely":          {choice{match: []boundClaim{existing("a", "10Gi", "10Gi")}}, 0},
+		"existing volumes are added up":              {choice{match: []boundClaim{existing("a", "10Gi", "40Gi"), existing("a", "10Gi", "60Gi")}}, 80},
+		"alongside existing ones, new ones are free": {choice{match: []boundClaim{existing("a", "10Gi", "20Gi")}, provision: []newVolume{fresh("b", "1Gi", "100Gi")}}, 50},
 	} {
 		if got := test.choice.score(); got != test.want {
 			t.Errorf("%s: %d, want %d", name, got, test.want)

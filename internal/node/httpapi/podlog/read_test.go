@@ -130,7 +130,7 @@ func TestFollowOverRotationToTheEnd(t *testing.T) {
 	if err := os.Rename(path, path+".20261122-100000"); err != nil {
 		t.Fatal(err)
 	}
-	// The runtime writes the old file until it is told to reopen.
+	// The runtime writes the old file until it is asked to reopen.
 	appendTo(path+".20261122-100000", logOf("3 stdout F late"))
 	expect("late\n")
 	appendTo(path, logOf("4 stdout F new file"))
@@ -222,7 +222,7 @@ func TestFollowStopsWhenClientDisconnects(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := Read(ctx, path, Options{Follow: true}, io.Discard, make(chan struct{})); err == nil {
-		t.Error("followed for nobody")
+		t.Error("followed without a client")
 	}
 }
 

@@ -288,7 +288,7 @@ func TestUsers(t *testing.T) {
 		"image's number":          {image: "1000", want: specs.User{UID: 1000, GID: 1001, AdditionalGids: []uint32{1001, 1002}}},
 		"image's group by name":   {image: "tester:users", want: specs.User{UID: 1000, GID: 1001, AdditionalGids: []uint32{1001, 1002}}},
 		"image's group by number": {image: "1000:77", want: specs.User{UID: 1000, GID: 77, AdditionalGids: []uint32{77, 1002}}},
-		"nobody said anything":    {want: specs.User{UID: 0, GID: 0, AdditionalGids: []uint32{0, 1002}}},
+		"unspecified":             {want: specs.User{UID: 0, GID: 0, AdditionalGids: []uint32{0, 1002}}},
 		"a stranger":              {image: "4000", want: specs.User{UID: 4000, GID: 0, AdditionalGids: []uint32{0}}},
 		"no files":                {noFile: true, image: "12:34", want: specs.User{UID: 12, GID: 34, AdditionalGids: []uint32{34}}},
 		"number over the image's": {image: "tester:77", sc: func(s *sc) { s.RunAsUser = number(0) }, want: specs.User{AdditionalGids: []uint32{0, 1002}}},

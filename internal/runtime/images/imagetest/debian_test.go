@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-// TestDebianImages checks that the images hold all that their programs need.
+// TestDebianImages checks that the images hold all that their binaries need.
 func TestDebianImages(t *testing.T) {
 	store, err := images.Open(t.Context(), images.Config{Root: t.TempDir(), NoSync: true})
 	if err != nil {

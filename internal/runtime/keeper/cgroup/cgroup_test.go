@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hierarchies are the host's own and, where v2 is mounted beside v1 without
+// hierarchies are the host's own and, where v2 is mounted alongside v1 without
 // controllers, that one: enough of v2 for all but limits.
 func hierarchies(t *testing.T) map[string]Hierarchies {
 	t.Helper()
@@ -109,7 +109,7 @@ func TestSignalMemberChecksMembership(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := cmd.Wait(); err == nil || !strings.Contains(err.Error(), "terminated") {
-		t.Errorf("ended by %v", err)
+		t.Errorf("terminated by %v", err)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestReadFiles(t *testing.T) {
 	}
 }
 
-// TestStatsV2 parses files of cgroup v2 that a real kernel wrote, for machines that have none.
+// TestStatsV2 parses files of cgroup v2 that a real kernel wrote, for hosts that have none.
 func TestStatsV2(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "pod", "c")

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 )
 
-// The flags of a machine's administrator must survive.
+// The flags of a host's administrator must survive.
 func TestFlagsWithoutDelays(t *testing.T) {
 	const other = "21 1 0:5 / /proc rw,relatime shared:12 - proc proc rw\n"
 	for _, c := range []struct {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unifiedRoot is where cgroup v2 is mounted, alone or beside v1.
+// unifiedRoot is where cgroup v2 is mounted, alone or alongside v1.
 func unifiedRoot(t *testing.T) string {
 	t.Helper()
 	for _, dir := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
@@ -68,10 +68,10 @@ func TestEnableNesting(t *testing.T) {
 	}
 	available := fields(t, filepath.Join(root, "cgroup.controllers"))
 	if len(available) == 0 {
-		t.Skip("all controllers of this machine are used with cgroup v1")
+		t.Skip("all controllers of this host are used with cgroup v1")
 	}
 	if err := write(root, "cgroup.subtree_control", "+"+available[0]); !errors.Is(err, unix.EBUSY) {
-		t.Fatalf("the kernel allows controllers beside processes (%v): this test shows nothing", err)
+		t.Fatalf("the kernel allows controllers alongside processes (%v): this test shows nothing", err)
 	}
 
 	if err := EnableNesting(root); err != nil {

@@ -53,7 +53,7 @@ func TestRemoveFinished(t *testing.T) {
 	finished.Close()
 	log.RemoveFinished()
 	if _, err := os.Stat(finished.Name()); !os.IsNotExist(err) {
-		t.Errorf("the file of a reaper that has ended is still there: %v", err)
+		t.Errorf("the file of a reaper that has exited is still there: %v", err)
 	}
 	if _, err := os.Stat(running.Name()); err != nil {
 		t.Errorf("the file of a running reaper: %v", err)

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// TestOrphansAreReapedWhileOthersDie has a zombie that nobody waits for, while other children die more often than orphans are
+// TestOrphansAreReapedWhileOthersDie has a zombie without a waiter, while other children die more often than orphans are
 // looked for, as with a probe that fails every second.
 func TestOrphansAreReapedWhileOthersDie(t *testing.T) {
 	orphan, watched := start(t, "exit 0"), start(t, "exit 0")
@@ -33,6 +33,6 @@ func TestOrphansAreReapedWhileOthersDie(t *testing.T) {
 		t.Error("the orphan is still a zombie")
 	}
 	if _, err := procstat.Read(watched); err != nil {
-		t.Errorf("a process that somebody waits for was reaped: %v", err)
+		t.Errorf("a process with a waiter was reaped: %v", err)
 	}
 }

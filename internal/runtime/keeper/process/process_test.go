@@ -48,8 +48,8 @@ func TestChildren(t *testing.T) {
 	}
 }
 
-// grandchild starts a process whose parent (the shell) has not ended yet, and
-// returns its PID: somebody else's child.
+// grandchild starts a process whose parent (the shell) has not exited yet, and
+// returns its PID: another process's child.
 func grandchild(t *testing.T, script string) int {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pid")
@@ -93,7 +93,7 @@ func TestAdopted(t *testing.T) {
 	}
 }
 
-// TestExitedBeforeAdoption checks that a pidfd that was opened before a process ended tells its exit status after it was
+// TestExitedBeforeAdoption checks that a pidfd that was opened before a process exited reports its exit status after it was
 // reaped.
 func TestExitedBeforeAdoption(t *testing.T) {
 	pid := grandchild(t, "sleep 2; exit 5")

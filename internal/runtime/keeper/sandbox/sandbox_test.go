@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestClosedFDStore checks that a store is closed when its sandbox ends, while containers that exit still drop their
-// descriptors. Callers tell this from a failure by os.ErrClosed.
+// TestClosedFDStore checks that a store is closed when its sandbox stops, while containers that exit still drop their
+// descriptors. Callers distinguish this from a failure by os.ErrClosed.
 func TestClosedFDStore(t *testing.T) {
 	h, err := newFDStore()
 	if err != nil {
@@ -29,7 +29,7 @@ func TestSysctlPath(t *testing.T) {
 	for _, c := range []struct {
 		ns   Namespaces
 		name string
-		want string // "" = refused
+		want string // "" = rejected
 	}{
 		{own, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
 		{own, "net/ipv4/ip_forward", "/proc/sys/net/ipv4/ip_forward"},

@@ -72,7 +72,7 @@ func (c *chaos) random(n int) int {
 	return c.rand.IntN(n)
 }
 
-// kill ends the keeper and starts another.
+// kill terminates the keeper and starts another.
 func (c *chaos) kill() {
 	pid := c.k.PID(c)
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
@@ -86,8 +86,8 @@ func (c *chaos) kill() {
 	c.kills++
 }
 
-// try repeats a call until a keeper has answered it. What was cut off may have
-// taken effect: done says whether an error means that.
+// try repeats a call until a keeper responds. An interrupted call may have
+// taken effect: done reports whether an error means that.
 func (c *chaos) try(what string, call func(ctx context.Context, k *keeper.Client) error, done ...error) error {
 	for range 2000 {
 		c.mu.Lock()
@@ -106,7 +106,7 @@ func (c *chaos) try(what string, call func(ctx context.Context, k *keeper.Client
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return fmt.Errorf("%s: no keeper answers any more", what)
+	return fmt.Errorf("%s: no keeper responds any more", what)
 }
 
 func (c *chaos) work(worker int) {
@@ -155,7 +155,7 @@ func (c *chaos) container(pod string) error {
 	if errors.As(err, &start) {
 		return c.notStarted(r, marker)
 	}
-	if errors.Is(err, keeper.ErrNotFound) { // the keeper ended while it made the container
+	if errors.Is(err, keeper.ErrNotFound) { // the keeper exited while it created the container
 		if _, err := os.Stat(marker); err == nil {
 			return fmt.Errorf("container %s is gone, and its command has run", r.ID)
 		}
@@ -191,9 +191,9 @@ func (c *chaos) killed() int {
 	return c.kills
 }
 
-// judge a container that has ended; cut says that a keeper was killed meanwhile.
+// judge a container that has exited; cut reports whether a keeper was killed meanwhile.
 func (c *chaos) judge(r keeper.Container, st keeper.ContainerStatus, code int, marker string, cut bool) {
-	if st.StartError != "" { // the start was cut off before the command ran, and answered so later
+	if st.StartError != "" { // the start was interrupted before the command ran, and reported as such later
 		if err := c.notStarted(r, marker); err != nil {
 			c.Error(err)
 		}

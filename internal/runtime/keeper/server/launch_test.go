@@ -186,12 +186,12 @@ func TestLaunchHasTheFilterOfLibcontainer(t *testing.T) {
 			got, err1 := launched.Run(call)
 			want, err2 := reference.Run(call)
 			if err := errors.Join(err1, err2); err != nil || got != want {
-				t.Errorf("system call %d of architecture %#x: %#x, libcontainer's filter says %#x, %v", number, arch, got, want, err)
+				t.Errorf("system call %d of architecture %#x: %#x, libcontainer's filter returns %#x, %v", number, arch, got, want, err)
 			}
 			decisions[got]++
 		}
 	}
-	if len(decisions) < 3 { // to allow, to refuse, and "no such system call"
+	if len(decisions) < 3 { // to allow, to deny, and "no such system call"
 		t.Errorf("the filter decides %v", decisions)
 	}
 }
@@ -204,7 +204,7 @@ func filterOf(t *testing.T, k *keepertest.Real) *bpf.VM {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runtime.LockOSThread() // ptrace(2) answers the thread that has attached
+	runtime.LockOSThread() // ptrace(2) only accepts requests from the thread that has attached
 	defer runtime.UnlockOSThread()
 	if err := unix.PtraceAttach(st.PID); err != nil {
 		t.Fatal(err)

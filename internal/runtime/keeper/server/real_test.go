@@ -31,7 +31,7 @@ func TestConformance(t *testing.T) {
 	keepertest.Start(t).Run(t)
 }
 
-// TestConformanceWithLibcontainer checks that containers which package launch refuses do the same.
+// TestConformanceWithLibcontainer checks that containers which package launch rejects do the same.
 func TestConformanceWithLibcontainer(t *testing.T) {
 	keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Libcontainer = true }).Run(t)
 }
@@ -43,7 +43,7 @@ func TestConformanceWithCrun(t *testing.T) {
 	k.Run(t)
 }
 
-// bounded is a context that ends what hangs.
+// bounded is a context that cancels hanging calls.
 func bounded(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -339,7 +339,7 @@ func TestTerminal(t *testing.T) {
 	if _, err := io.WriteString(a.Stdin(), "hello\n"); err != nil {
 		t.Fatal(err)
 	}
-	keepertest.Eventually(t, "answer", func() bool {
+	keepertest.Eventually(t, "response", func() bool {
 		log := keepertest.ReadLog(t, r.LogPath, "stdout")
 		return strings.Contains(log, "/dev/pts/0") && strings.Contains(log, "got hello") && strings.Contains(log, "43 132")
 	})
@@ -367,7 +367,7 @@ func TestExecTerminal(t *testing.T) {
 		t.Errorf("end of the terminal: %v", err)
 	}
 	if got := string(all); !strings.Contains(got, "20 90") || !strings.Contains(got, "got input") {
-		t.Errorf("terminal said %q", got)
+		t.Errorf("terminal printed %q", got)
 	}
 	if exit, err := s.Wait(bounded(t)); err != nil || exit.Code != 9 {
 		t.Errorf("exit %+v, %v", exit, err)
@@ -559,7 +559,7 @@ func TestParallelStarts(t *testing.T) {
 	all.Wait()
 }
 
-// TestGarbageOnTheSocket checks that the keeper answers whatever it is sent, and goes on.
+// TestGarbageOnTheSocket checks that the keeper responds to whatever it is sent, and keeps running.
 func TestGarbageOnTheSocket(t *testing.T) {
 	k := keepertest.Start(t)
 	for _, garbage := range []string{"", "\x00", "GET / HTTP/1.1\r\n\r\n", "\xff\xff\xff\xff\xff\xff", "\x00\x00\x00\x02\x00\x05ab",

@@ -52,8 +52,8 @@ func TestSeccompProfilesAreCompiledOnce(t *testing.T) {
 	const script = `busybox mkdir /tmp/d; busybox touch /tmp/f; busybox chmod 700 /tmp/f; busybox chmod 755 /tmp/f && echo "others work"
 		for fd in /proc/$$/fd/*; do readlink $fd | grep memfd; done; grep Seccomp: /proc/self/status`
 	want := func(errno unix.Errno) string {
-		says := map[unix.Errno]string{unix.EXDEV: "Invalid cross-device link", unix.ENOSPC: "No space left on device"}[errno]
-		return fmt.Sprintf("others work\nSeccomp:\t2\nmkdir: can't create directory '/tmp/d': %s\nchmod: /tmp/f: %s\n", says, says)
+		strerror := map[unix.Errno]string{unix.EXDEV: "Invalid cross-device link", unix.ENOSPC: "No space left on device"}[errno]
+		return fmt.Sprintf("others work\nSeccomp:\t2\nmkdir: can't create directory '/tmp/d': %s\nchmod: /tmp/f: %s\n", strerror, strerror)
 	}
 	for i, errno := range []unix.Errno{unix.EXDEV, unix.ENOSPC} {
 		with := func(c *keeper.Container) { c.Spec.Linux.Seccomp = noDirs(errno) }
@@ -112,13 +112,13 @@ func execOutput(t *testing.T, k *keepertest.Real, id, script string) string {
 	if _, err := s.Wait(bounded(t)); err != nil {
 		t.Fatal(err)
 	}
-	var said []byte
+	var logged []byte
 	for _, f := range []*os.File{out, errs} {
 		text, err := os.ReadFile(f.Name())
 		if err != nil {
 			t.Fatal(err)
 		}
-		said = append(said, text...)
+		logged = append(logged, text...)
 	}
-	return string(said)
+	return string(logged)
 }

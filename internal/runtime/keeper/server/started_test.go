@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 )
 
-// TestKilledInTheMiddleOfAStart checks that a keeper that ends while it starts a container has told on disk that it would; the
+// TestKilledInTheMiddleOfAStart checks that a keeper that exits while it starts a container has recorded its intent on disk; the
 // next one finds out how far it came. Whether the command ran is never in doubt.
 func TestKilledInTheMiddleOfAStart(t *testing.T) {
 	for name, came := range map[string]func(t *testing.T, fifo string){

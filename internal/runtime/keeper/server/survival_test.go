@@ -115,7 +115,7 @@ func (s *scene) verify(t testing.TB, k *keepertest.Real) {
 	if err := k.Client.Resize(bounded(t), s.terminal.ID, keeper.WindowSize{Width: 10, Height: 10}); err != nil {
 		t.Error(err)
 	}
-	// Exec works at once.
+	// Exec works immediately.
 	p := &specs.Process{Args: []string{"sh", "-c", "exit 11"}, Cwd: "/", Env: []string{"PATH=/bin"}}
 	e, err := k.Client.Exec(bounded(t), keeper.Exec{ContainerID: s.reader.ID, Process: p})
 	if err != nil {
@@ -220,7 +220,7 @@ func TestWriterOutlivesTheKeeper(t *testing.T) {
 	}
 }
 
-// TestUpgrade checks that an upgrade replaces the program; everything that is open goes on. A keeper of a version without a
+// TestUpgrade checks that an upgrade replaces the binary; everything that is open stays open. A keeper of a version without a
 // reaper gets one.
 func TestUpgrade(t *testing.T) {
 	for name, noReaper := range map[string]bool{"with a reaper": false, "without a reaper": true} {
@@ -260,7 +260,7 @@ func testUpgrade(t *testing.T, noReaper bool) {
 	if err != nil || (after.PID != before.PID) != noReaper || !after.Started.After(before.Started) {
 		t.Errorf("version %+v, before %+v, %v", after, before, err)
 	}
-	// The attached client goes on.
+	// The attached client stays connected.
 	if _, err := io.WriteString(a.Stdin(), "still here\n"); err != nil {
 		t.Error(err)
 	}

@@ -64,12 +64,12 @@ func TestEverySystemCallFailsClosed(t *testing.T) {
 					check(t, err)
 					break
 				}
-				calls[i.inProgram]++
+				calls[i.inLauncher]++
 				switch {
 				case err != nil:
 				case got != want:
 					t.Fatalf("call %d (number %d) failed and the container runs with\n%s\nwant\n%s", n, i.call, got, want)
-				case i.inProgram && i.call != unix.SYS_CHDIR: // which is tried again as the container's user
+				case i.inLauncher && i.call != unix.SYS_CHDIR: // which is tried again as the container's user
 					t.Errorf("launch.c ignores the failure of call %d (number %d)", n, i.call)
 				}
 				if n%32 == 0 {

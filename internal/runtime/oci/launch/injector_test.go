@@ -16,9 +16,9 @@ type injector struct {
 	errno unix.Errno
 
 	// Valid after stop:
-	injected  bool
-	call      int32 // the number of the call that failed
-	inProgram bool  // it was made by launch.c
+	injected   bool
+	call       int32 // the number of the call that failed
+	inLauncher bool  // it was made by launch.c
 
 	stopRead, stopWrite *os.File
 	stopped             chan struct{}
@@ -100,14 +100,14 @@ func (i *injector) supervise(listener int) {
 		if !ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&call)) {
 			continue // a signal has interrupted the call, which will be restarted
 		}
-		counts, inProgram := classify(call)
+		counts, inLauncher := classify(call)
 		reply := response{ID: call.ID, Flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 		if counts && seen == i.n {
 			reply = response{ID: call.ID, Error: -int32(i.errno)}
 		}
 		if ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply)) && counts {
 			if seen == i.n {
-				i.injected, i.call, i.inProgram = true, call.Call, inProgram
+				i.injected, i.call, i.inLauncher = true, call.Call, inLauncher
 			}
 			seen++
 		}
@@ -120,7 +120,7 @@ func ioctl(fd int, request uintptr, argument unsafe.Pointer) bool {
 }
 
 // classify reports whether a call is a candidate for failure, and whether launch.c makes it.
-func classify(call notification) (counts, inProgram bool) {
+func classify(call notification) (counts, inLauncher bool) {
 	binary, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", call.PID))
 	if strings.HasPrefix(binary, "/memfd:"+Name) {
 		return true, true

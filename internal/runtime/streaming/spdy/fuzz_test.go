@@ -19,7 +19,7 @@ type deafClient struct{ net.Conn }
 func (deafClient) Write(p []byte) (int, error) { return len(p), nil }
 func (deafClient) Close() error                { return nil }
 
-// serve lets a connection process everything that a client has sent, while nobody reads its streams.
+// serve lets a connection process everything that a client has sent, while nothing reads its streams.
 func serve(sent []byte) (c *Conn, opened []*Stream, err error) {
 	c = New(deafClient{}, bufio.NewReader(bytes.NewReader(sent)), Config{Idle: time.Hour, Opened: func(s *Stream) { opened = append(opened, s) }})
 	err = c.Serve()
