@@ -240,11 +240,11 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 }
 
 // unpublish calls NodeUnpublishVolume and removes the target path. It calls the driver even if the path is
-// missing, because an earlier attempt may have failed halfway. A missing device file is skipped unless
-// the record shows a block volume; records of older releases never do.
+// missing, because an earlier attempt may have failed halfway. The path of the other volume mode is skipped
+// unless it exists; records of older releases do not mark block volumes.
 func (m *Manager) unpublish(ctx context.Context, d *driver, r *record, path string) error {
 	_, missing := os.Lstat(path)
-	if filepath.Base(path) == deviceFile && !r.Block && errors.Is(missing, fs.ErrNotExist) {
+	if block := filepath.Base(path) == deviceFile; block != r.Block && errors.Is(missing, fs.ErrNotExist) {
 		return nil
 	}
 	if _, err := d.node.NodeUnpublishVolume(ctx, &pb.NodeUnpublishVolumeRequest{VolumeId: r.Handle, TargetPath: m.pathFor(d, path)}); err != nil {

@@ -19,12 +19,16 @@ func (n *unpublishRecorder) NodeUnpublishVolume(context.Context, *pb.NodeUnpubli
 	return nil, nil
 }
 
-func TestAHalfPublishedBlockVolumeIsUnpublished(t *testing.T) {
-	for _, block := range []bool{true, false} {
+func TestAHalfPublishedVolumeIsUnpublishedOnlyInItsMode(t *testing.T) {
+	for _, c := range []struct {
+		block bool
+		name  string
+		want  bool
+	}{{true, deviceFile, true}, {true, mountDir, false}, {false, deviceFile, false}, {false, mountDir, true}} {
 		node := &unpublishRecorder{}
-		err := new(Manager).unpublish(t.Context(), &driver{node: node}, &record{Block: block}, filepath.Join(t.TempDir(), deviceFile))
-		if err != nil || node.called != block {
-			t.Errorf("block %t: driver called: %t, %v", block, node.called, err)
+		err := new(Manager).unpublish(t.Context(), &driver{node: node}, &record{Block: c.block}, filepath.Join(t.TempDir(), c.name))
+		if err != nil || node.called != c.want {
+			t.Errorf("block %t, path %s: driver called: %t, %v", c.block, c.name, node.called, err)
 		}
 	}
 }
