@@ -66,9 +66,11 @@ down: ## stop the cluster, keep its data
 
 # -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
 # test/e2e takes longest and often waits, so it starts first and the other packages run alongside it.
+# Without PROA_TORTURE, TestRunbook checks only the runbook's structure.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
 	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m -skip '$(SLOW_E2E)' ./test/e2e $$(go list ./... | grep -v /test/torture)
+	go test -vet=off ./test/torture -run '^TestRunbook$$'
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
@@ -95,11 +97,12 @@ machine-test-release: release
 	go run ./test/machine -proa dist/proa_*_amd64.deb -image dist/proa-image.tar -part '^(start|pods|upgrade|reboot|purge|image)$$'
 
 # PART is a regular expression of the parts to run; KEEP=1 leaves the machine running.
-machine-test: build ## test proa on unmodified Debian in QEMU; SUITE=bookworm|trixie|bullseye|selinux PART=… KEEP=1 PROA=file
+machine-test: setup build ## test proa on unmodified Debian in QEMU; SUITE=bookworm|trixie|bullseye|selinux PART=… KEEP=1 PROA=file
 	@hack/setup.sh test
 	go run ./test/machine $(if $(SUITE),-suite $(SUITE)) $(if $(PROA),-proa $(PROA)) -part '$(PART)' $(if $(KEEP),-keep)
 
-torture: build ## kill processes, corrupt files, fill disks and upgrade (takes hours); PROA_TORTURE_SEED=n repeats a run
+torture: setup build ## kill processes, corrupt files, fill disks and upgrade (takes hours); PROA_TORTURE_SEED=n repeats a run
+	@hack/setup.sh test
 	PROA_TORTURE=1 go test -vet=off -count=1 -timeout 5h -v ./test/torture $(if $(PART),-run '$(PART)')
 	$(if $(PART),,PROA_TORTURE=1 go test -vet=off -count=1 -timeout 60m -v ./test/e2e -run '$(SLOW_E2E)')
 
@@ -126,22 +129,22 @@ fix: ## format the code and apply the linters' automatic fixes
 # ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
 # AGAINST=file compares with another release's binary in alternating runs and reports regressions; run it before each release, against the previous one.
 # ONLY=network compares services with those of kube-proxy, whose first build takes a few minutes.
-bench: build ## benchmark startup, pods, deletion, memory and services against the goals, podman, containerd and kube-proxy
+bench: setup build ## benchmark startup, pods, deletion, memory and services against the goals, podman, containerd and kube-proxy
 	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip
 	go run ./test/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST))
 
-critest: build ## run upstream's CRI validation suite: make critest [FOCUS=regexp] [SKIP=regexp]
+critest: setup build ## run upstream's CRI validation suite: make critest [FOCUS=regexp] [SKIP=regexp]
 	@hack/setup.sh test
 	go run ./test/critest -focus '$(FOCUS)' -skip '$(SKIP)'
 
 .PHONY: registry-conformance
-registry-conformance: build ## run the OCI distribution conformance suite against the built-in registry
+registry-conformance: setup build ## run the OCI distribution conformance suite against the built-in registry
 	GOBIN=$(CURDIR)/bin/distribution go install github.com/opencontainers/distribution-spec/conformance@v0.0.0-20260831232431-97274622c111
 	go run ./test/distribution bin/distribution/conformance
 
 # FOCUS and SKIP are regular expressions; KEEP=1 leaves the cluster to the next run,
 # RERUN=1 runs only what has not passed, ANY=1 chooses among all of the suite's tests.
-conformance: build ## run upstream's conformance suite; FOCUS=… SKIP=… PARALLEL=n NODES=n DUAL=1 KEEP=1 RERUN=1 ANY=1 LIST=1
+conformance: setup build ## run upstream's conformance suite; FOCUS=… SKIP=… PARALLEL=n NODES=n DUAL=1 KEEP=1 RERUN=1 ANY=1 LIST=1
 	@hack/setup.sh test bzip2
 	go -C test/conformance build -o $(CURDIR)/bin/conformance .
 	@bin/conformance -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' $(if $(PARALLEL),-parallel $(PARALLEL)) $(if $(NODES),-nodes $(NODES)) $(if $(LIMIT),-limit $(LIMIT)) \
@@ -149,24 +152,24 @@ conformance: build ## run upstream's conformance suite; FOCUS=… SKIP=… PARAL
 
 # FOCUS, SKIP, RERUN and LIST are as above. test/conformance/node-exclusions.txt lists the specs that do not run.
 .PHONY: node-conformance
-node-conformance: build ## run upstream's node suite (e2e_node) against a proa agent; FOCUS=… SKIP=… PARALLEL=n HOSTS=n RERUN=1 LIST=1
+node-conformance: setup build ## run upstream's node suite (e2e_node) against a proa agent; FOCUS=… SKIP=… PARALLEL=n HOSTS=n RERUN=1 LIST=1
 	@hack/setup.sh test bzip2 runc
 	go -C test/conformance build -o $(CURDIR)/bin/conformance .
 	@bin/conformance -node -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' -parallel $(or $(PARALLEL),8) -hosts $(or $(HOSTS),6) -limit $(or $(LIMIT),45m) \
 		$(if $(RERUN),-rerun) $(if $(LIST),-list)
 
 # KINDS is a regular expression over names like apps/v1/Deployment.
-compare: build ## send the same requests to the official API server and to proa's, and show where responses differ; KINDS=…
+compare: setup build ## send the same requests to the official API server and to proa's, and show where responses differ; KINDS=…
 	go -C test/conformance run ./compare -root $(CURDIR) -kinds '$(value KINDS)'
 
 # FOCUS is a regular expression over the pods' names; SEED chooses the random pods. Upstream's
 # side is recorded once for each pod; FRESH=1 records it again. KEEP=1 keeps both sides' logs.
 .PHONY: compare-pods
-compare-pods: build ## give the same pods to the upstream kubelet with containerd and to proa, and show where they differ; FOCUS=… SEED=n FRESH=1 KEEP=1
+compare-pods: setup build ## give the same pods to the upstream kubelet with containerd and to proa, and show where they differ; FOCUS=… SEED=n FRESH=1 KEEP=1
 	@hack/setup.sh test
 	go -C test/conformance run ./comparepods -root $(CURDIR) -focus '$(value FOCUS)' $(if $(SEED),-seed $(SEED)) $(if $(FRESH),-fresh) $(if $(KEEP),-keep)
 
-kubectl-tests: build ## run kubectl's official tests against proa's API server and controllers; WHAT='pod kubectl_apply' runs some
+kubectl-tests: setup build ## run kubectl's official tests against proa's API server and controllers; WHAT='pod kubectl_apply' runs some
 	go -C test/conformance run ./kubectl -root $(CURDIR) -groups '$(WHAT)'
 
 generate: ## regenerate the generated files
@@ -183,7 +186,7 @@ install-test: release ## test each installation method on a clean Debian system;
 
 .PHONY: tutorial-test
 TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
-tutorial-test: build ## follow the tutorial literally; TRAEFIK=/path/to/traefik replaces conda-forge's
+tutorial-test: setup build ## follow the tutorial literally; TRAEFIK=/path/to/traefik replaces conda-forge's
 	@hack/setup.sh test podman runc $(if $(filter file,$(origin TRAEFIK)),traefik)
 	PROA_TRAEFIK=$(TRAEFIK) go test -vet=off -count=1 -timeout 30m -v ./test/tutorial
 

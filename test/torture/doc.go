@@ -2,6 +2,6 @@
 // No acknowledged write, exit code or log line may be lost, and a component that cannot continue must report what to
 // do.
 //
-// `make test` runs a short form with a fixed seed; `make torture` runs for minutes with a new seed and prints it.
+// `go test` runs a short form with a fixed seed; `make torture` runs for hours with a new seed and prints it.
 // PROA_TORTURE_SEED=N repeats a run.
 package torture
