@@ -47,7 +47,7 @@ func nodes(s *session) error {
 	if copied {
 		s.expect("the copy recovers after a reboot", page, reachesWeb("copy", "client"))
 	}
-	s.expect("the copy is purged", "is removed", "sudo proa down --purge --name copy")
+	s.expect("the copy is purged", `stopped; \S+ is removed`, "sudo proa down --purge --name copy")
 	s.expect("the local node is removed", "worker-1 is removed", "sudo proa node remove worker-1")
 	s.never("the copy and the local node leave nothing behind", farSleeper+"; grep enclave /proc/mounts; sudo nft list tables | grep enclave; ls -d /sys/fs/cgroup/proa-* | tail -n +2")
 	return nil

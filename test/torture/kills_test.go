@@ -111,7 +111,8 @@ func notesItsRuns(name, dir string) *v1.Pod {
 
 // pathsOfPods returns patterns for the files, mounts and cgroups that belong to pods.
 func (v *victim) pathsOfPods() []string {
-	patterns := []string{"/sys/fs/cgroup/*/proa-" + v.ID() + "/kubepods/*/pod*"}
+	cgroups := "proa-" + v.ID() + "/kubepods/*/pod*"
+	patterns := []string{"/sys/fs/cgroup/*/" + cgroups, "/sys/fs/cgroup/" + cgroups} // cgroup v1 and v2
 	for _, pattern := range []string{
 		"pods/*", "node/pods/*", "images/containers/*", "log/containers/*", "log/pods/*", "run/containers/*", "run/cri/*/*",
 		"run/network/*.json*", "run/keeper/containers/*", "run/keeper/sandboxes/*", "run/netns/*", "run/shm/*",
