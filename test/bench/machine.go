@@ -99,7 +99,7 @@ const settle = 15 * time.Second
 func (b *bench) memory(context.Context) ([]Figure, error) {
 	time.Sleep(settle)
 	total, by := b.pss()
-	figures := []Figure{atMost("idle memory, all processes (PSS)", total, "MiB", 80).beside("690–734")}
+	figures := []Figure{atMost("idle memory, all processes (PSS)", total, "MiB", 80).withUpstream("690–734")}
 	for _, name := range []string{"proa", "keeper", "pause"} {
 		s := by[name]
 		figures = append(figures, partOf(Figure{Name: name, Value: s.all, Unit: "MiB"}))
@@ -132,7 +132,7 @@ func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 	if _, err := b.delete(ctx, names...); err != nil {
 		return nil, err
 	}
-	return []Figure{atMost("memory overhead per pod (PSS)", (after-before)/pods, "MiB", 0.3).beside("3.7")}, nil
+	return []Figure{atMost("memory overhead per pod (PSS)", (after-before)/pods, "MiB", 0.3).withUpstream("3.7")}, nil
 }
 
 // idle measures the CPU time of a node whose pods do nothing.

@@ -1,7 +1,7 @@
 // Command bench measures a cluster of the built binary and prints each result alongside its goal and upstream's result
 // on the same host: a table on standard error, JSON on standard output.
 //
-//	go run ./test/bench [-rounds 30] [-bursts 30,100] [-only pods,memory] [-page docs/reference/benchmarks.md] [-profiles DIR] [-against PROGRAM]
+//	go run ./test/bench [-rounds 30] [-bursts 30,100] [-only pods,memory] [-page docs/reference/benchmarks.md] [-profiles DIR] [-against BINARY]
 package main
 
 import (
@@ -210,7 +210,7 @@ func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figu
 		}
 	}
 	return []Figure{
-		atMost("cold start to node Ready", quantile(empty, 0.5)/1000, "s", 0.3).beside("5.3–8.2"),
+		atMost("cold start to node Ready", quantile(empty, 0.5)/1000, "s", 0.3).withUpstream("5.3–8.2"),
 		atMost("restart to node Ready", quantile(warm, 0.5)/1000, "s", 0.3),
 	}, nil
 }

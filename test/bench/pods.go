@@ -166,9 +166,9 @@ func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Figure, error) {
 	spent := b.cpu().since(before)
 	each := func(d time.Duration) float64 { return d.Seconds() * 1000 / float64(rounds) }
 	return []Figure{
-		atMost("create → Ready, p50", quantile(took, 0.5), "ms", 20).beside("840–1,060"),
-		atMost("create → Ready, p99", quantile(took, 0.99), "ms", 50).beside("1,325"),
-		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 40).beside("970"),
+		atMost("create → Ready, p50", quantile(took, 0.5), "ms", 20).withUpstream("840–1,060"),
+		atMost("create → Ready, p99", quantile(took, 0.99), "ms", 50).withUpstream("1,325"),
+		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 40).withUpstream("970"),
 		partOf(Figure{Name: "server", Value: each(spent.server), Unit: "ms"}),
 		partOf(Figure{Name: "keeper", Value: each(spent.keeper), Unit: "ms"}),
 		partOf(Figure{Name: "container setup", Value: each(spent.children), Unit: "ms"}),
@@ -193,7 +193,7 @@ func (b *bench) deletions(ctx context.Context) ([]Figure, error) {
 		}
 		took = append(took, at.Sub(began).Seconds())
 	}
-	return []Figure{atMost("delete → gone, grace 1 s, TERM ignored, p50", quantile(took, 0.5), "s", 1.1).beside("3.2–4.8")}, nil
+	return []Figure{atMost("delete → gone, grace 1 s, TERM ignored, p50", quantile(took, 0.5), "s", 1.1).withUpstream("3.2–4.8")}, nil
 }
 
 func (b *bench) allBursts(ctx context.Context, sizes []int) (figures []Figure, err error) {
@@ -232,7 +232,7 @@ func (b *bench) burst(ctx context.Context, n int) (Figure, error) {
 	f := Figure{Name: fmt.Sprintf("pods/s in a burst of %d", n), Value: rate, Unit: "1/s"}
 	switch n {
 	case 30:
-		f = f.beside("1.9–2.2")
+		f = f.withUpstream("1.9–2.2")
 	case 100:
 		f = atLeast(f.Name, rate, "1/s", 80)
 	}

@@ -42,7 +42,7 @@ func atLeast(name string, value float64, unit string, goal float64) Figure {
 	return Figure{Name: name, Value: value, Unit: unit, Goal: goal}
 }
 
-func (f Figure) beside(upstream string) Figure {
+func (f Figure) withUpstream(upstream string) Figure {
 	f.Upstream = upstream
 	return f
 }

@@ -2,7 +2,7 @@ module github.com/proa-project/proa/test/conformance
 
 go 1.26.0
 
-// Programs that the suite calls, or that its images hold.
+// Binaries that the suite runs or that its images contain.
 tool (
 	go.etcd.io/etcd/server/v3
 	k8s.io/kubernetes/cmd/kubectl

@@ -92,7 +92,7 @@ func TestCNIPlugins(t *testing.T) {
 		t.Log(err) // it is not Ready
 	}
 	s.contains(status, `failed to find plugin "brigde"`, "10-pods.conflist")
-	s.until("the node says what is wrong", func() bool {
+	s.until("the node reports the cause", func() bool {
 		return strings.Contains(s.kubectl("describe", "node"), `failed to find plugin "brigde"`)
 	})
 	p.configure(t, bridgeNetwork)

@@ -46,10 +46,10 @@ spec:
 		"expands": "1 $(A) $(NONE) 1$(A)", "folder": "/home", "own-folder": "/made",
 		"env": "pod image 1\nP_with-dash=2\n" + s.kubectl("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}") + ":80 443",
 	} {
-		s.says("says", container, want)
+		s.wantOutput("says", container, want)
 	}
 	s.ended("unlinked")
-	s.says("unlinked", "c", "0\n443")
+	s.wantOutput("unlinked", "c", "0\n443")
 }
 
 func TestPullPoliciesAndDigests(t *testing.T) {
@@ -71,7 +71,7 @@ func TestPullPoliciesAndDigests(t *testing.T) {
 		if got := s.ended(name).Status.ContainerStatuses[0].ImageID; got != id {
 			t.Errorf("%s ran %s, not %s", name, got, id)
 		}
-		s.says(name, name, "entrypoint cmd")
+		s.wantOutput(name, name, "entrypoint cmd")
 	}
 	s.contains(s.kubectl("describe", "pod", "never"), `Container image "says:1" already present on machine`)
 	s.contains(s.kubectl("describe", "pod", "asks"), `Pulling image "says:1"`, `Successfully pulled image "says:1"`)

@@ -140,7 +140,7 @@ func TestExternalEtcd(t *testing.T) {
 		t.Errorf("etcd outside has %d keys of the pod", n)
 	}
 	if _, err := os.Stat(filepath.Join(c.Data, "etcd")); err == nil {
-		t.Error("there is an etcd of our own beside it")
+		t.Error("the embedded etcd runs as well")
 	}
 	// The data directory records the etcd settings, so that omitting the flags is harmless.
 	killProa(t, c)

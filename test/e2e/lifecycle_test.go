@@ -42,7 +42,7 @@ func TestPostStartHooks(t *testing.T) {
 	s.apply(manifest)
 	s.apply(probes("fails", "  terminationGracePeriodSeconds: 1", probe{"c", "", "sleep 3600", ", lifecycle: {postStart: {exec: {command: [sh, -c, 'echo said; exit 3']}}}"}))
 	s.apply(probes("sleeps", "", probe{"c", "", "sleep 3600", ", lifecycle: {postStart: {sleep: {seconds: 1}}}"}))
-	s.until("the command runs beside its hook", func() bool { _, err := os.Stat(filepath.Join(dir, "runs")); return err == nil })
+	s.until("the command runs concurrently with its hook", func() bool { _, err := os.Stat(filepath.Join(dir, "runs")); return err == nil })
 	s.until("the node has reported the container", func() bool { return len(s.pod("slow").Status.ContainerStatuses) > 0 })
 	if c := s.pod("slow").Status.ContainerStatuses[0]; c.State.Waiting == nil || c.State.Waiting.Reason != "ContainerCreating" || *c.Started {
 		t.Errorf("while postStart runs: %v", c)

@@ -23,14 +23,14 @@ func TestMissingStateDeletesNoData(t *testing.T) {
 	for _, state := range []string{"missing", "an empty mount point"} {
 		err := s.cluster.Up(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "state is missing") || !strings.Contains(err.Error(), etcd) || !strings.Contains(err.Error(), "proa up") {
-			t.Errorf("%s: %v, want a refusal that says what is missing and what to do", state, err)
+			t.Errorf("%s: %v, want an error that names the missing state and the fix", state, err)
 		}
 		if err := os.MkdirAll(etcd, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(s.cluster.Data, "pods", string(pod.UID))); err != nil {
-		t.Errorf("the pod's folder: %v", err)
+		t.Errorf("the pod directory: %v", err)
 	}
 	if logs, _ := filepath.Glob(filepath.Join(s.cluster.Data, "log", "pods", "*", "c", "0.log")); len(logs) != 1 {
 		t.Errorf("logs of the pod: %v", logs)

@@ -235,7 +235,7 @@ metadata: {name: second, namespace: NAMESPACE}
 spec:
   containers: [{name: c, image: "nginx:1.14.2", ports: [{containerPort: 80, hostPort: 38901}]}]
 `)
-	s.until("the scheduler says why not", func() bool {
+	s.until("the scheduler reports the reason", func() bool {
 		return strings.Contains(s.kubectl("describe", "pod", "second"), "1 node(s) didn't have free ports for the requested pod ports")
 	})
 }

@@ -39,7 +39,7 @@ func TestNetworkPolicies(t *testing.T) {
 	}
 	s.apply(busybox("captive", "timeout 2 wget -qO- http://"+address+" && echo connected || echo isolated; sleep 3600", ""))
 	s.ready("captive")
-	// The shell also says on standard error that wget was terminated, in a log line before or after this one.
+	// The shell also reports on standard error that wget was terminated, in a log line before or after this one.
 	s.until("the captive pod's first connection fails", func() bool { return strings.Contains(s.kubectl("logs", "captive"), "isolated\n") })
 	for from, want := range map[string]string{"friend": "ingress is allowed by " + s.namespace + "/web", "stranger": "ingress is denied", "captive": "egress is denied"} {
 		out, err := s.cluster.Proa(t.Context(), "why", "-n", s.namespace, "--from", from, "--to", "web:http")

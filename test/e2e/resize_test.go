@@ -81,7 +81,7 @@ spec:
 
 	// A limit below current usage is not applied, and is reported as an error until it is reverted.
 	s.kubectl(resize("sized", `a {"requests":{"memory":"8Mi"},"limits":{"memory":"8Mi"}}`)...)
-	p = s.await("sized", "says that it can't shrink", func(p *v1.Pod) bool { return findCondition(p, v1.PodResizeInProgress).Reason == v1.PodReasonError })
+	p = s.await("sized", "reports that it can't shrink", func(p *v1.Pod) bool { return findCondition(p, v1.PodResizeInProgress).Reason == v1.PodReasonError })
 	c := findCondition(p, v1.PodResizeInProgress)
 	s.contains(c.Message, `attempting to set container "a" memory limit (8388608) below current usage`)
 	if c.ObservedGeneration != p.Generation || s.limits("sized", "a") != "167772160 30000" {

@@ -47,7 +47,7 @@ func startRuntime(t *testing.T) (runtime *cluster.Cluster, endpoint string) {
 	buf := make([]byte, 256)
 	n, _ := out.Read(buf)
 	if endpoint = strings.TrimSpace(string(buf[:n])); !strings.HasPrefix(endpoint, "unix:///") {
-		t.Fatalf("the runtime says %q", endpoint)
+		t.Fatalf("the runtime printed %q", endpoint)
 	}
 	if _, err := runtime.Proa(t.Context(), "image", "import", filepath.Join(filepath.Dir(runtime.Binary), "quickstart.tar")); err != nil {
 		t.Fatal(err)

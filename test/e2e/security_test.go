@@ -26,11 +26,11 @@ func probes(name, more string, all ...probe) string {
 	return b.String()
 }
 
-// says checks a container's output, ignoring leading and trailing white space.
-func (s *session) says(pod, container, want string) {
+// wantOutput checks a container's output, ignoring leading and trailing white space.
+func (s *session) wantOutput(pod, container, want string) {
 	s.Helper()
 	if got := strings.TrimSpace(s.kubectl("logs", pod, "-c", container)); got != want {
-		s.Errorf("%s/%s says %q, want %q", pod, container, got, want)
+		s.Errorf("%s/%s printed %q, want %q", pod, container, got, want)
 	}
 }
 
@@ -51,12 +51,12 @@ func TestCapabilitiesAndPrivileges(t *testing.T) {
 	))
 	s.ended("caps")
 	// Effective, bounding, ambient, no_new_privs, seccomp mode.
-	s.says("caps", "plain", "00000000a80425fb 00000000a80425fb 0000000000000000 0 2")
-	s.says("caps", "none", "0000000000000000 0000000000000000 0000000000000000 0 2")
-	s.says("caps", "one", "0000000000001000 0000000000001000 0000000000000000 0 2")
-	s.says("caps", "user", "0000000000000000 00000000a80435fb 0000000000000000 0 2")
-	s.says("caps", "locked", "0000000000000000 00000000a80425fb 0000000000000000 1 2 1000")
-	s.says("caps", "open", "0")
+	s.wantOutput("caps", "plain", "00000000a80425fb 00000000a80425fb 0000000000000000 0 2")
+	s.wantOutput("caps", "none", "0000000000000000 0000000000000000 0000000000000000 0 2")
+	s.wantOutput("caps", "one", "0000000000001000 0000000000001000 0000000000000000 0 2")
+	s.wantOutput("caps", "user", "0000000000000000 00000000a80435fb 0000000000000000 0 2")
+	s.wantOutput("caps", "locked", "0000000000000000 00000000a80425fb 0000000000000000 1 2 1000")
+	s.wantOutput("caps", "open", "0")
 	if got := s.kubectl("logs", "caps", "-c", "privileged"); !strings.HasSuffix(strings.TrimSpace(got), " 0 mounts") || strings.HasPrefix(got, "00000000a80425fb") {
 		t.Errorf("privileged: %q", got)
 	}
@@ -75,11 +75,11 @@ func TestUsersAndGroups(t *testing.T) {
 	for _, pod := range []string{"ids", "image", "strict", "merge"} {
 		s.ended(pod)
 	}
-	s.says("ids", "of-the-pod", "uid=1000 gid=3000 groups=2000,3000,4000")
-	s.says("ids", "its-own", "0\n0\n0 2000 4000")
-	s.says("image", "named", "uid=1000(app) gid=1000(app) groups=1000(app),50000(extra)\n/\n/home/app")
-	s.says("strict", "c", "1000 60000")
-	s.says("merge", "c", "1000 50000 60000")
+	s.wantOutput("ids", "of-the-pod", "uid=1000 gid=3000 groups=2000,3000,4000")
+	s.wantOutput("ids", "its-own", "0\n0\n0 2000 4000")
+	s.wantOutput("image", "named", "uid=1000(app) gid=1000(app) groups=1000(app),50000(extra)\n/\n/home/app")
+	s.wantOutput("strict", "c", "1000 60000")
+	s.wantOutput("merge", "c", "1000 50000 60000")
 	if u := s.pod("strict").Status.ContainerStatuses[0].User; u == nil || u.Linux == nil || u.Linux.UID != 1000 || len(u.Linux.SupplementalGroups) != 2 {
 		t.Errorf("told of the user: %v", u)
 	}
@@ -101,7 +101,7 @@ func TestRunAsNonRoot(t *testing.T) {
 	}
 	s.apply(probes("good", "  securityContext: {runAsUser: 7}", probe{"c", "tools:1", "id -u", nonRoot}))
 	s.ended("good")
-	s.says("good", "c", "7")
+	s.wantOutput("good", "c", "7")
 }
 
 func TestSeccompMaskedPathsAndReadOnlyRoot(t *testing.T) {
@@ -128,10 +128,10 @@ func TestSeccompMaskedPathsAndReadOnlyRoot(t *testing.T) {
 	s.apply(probes("lost", "", probe{"c", "", "true", profile("type: Localhost, localhostProfile: none.json")}))
 	s.ended("walls")
 	s.contains(s.kubectl("logs", "walls", "-c", "default"), "Operation not permitted")
-	s.says("walls", "free", "0")
-	s.says("walls", "own", "mkdir: can't create directory '/x': Operation not permitted\ntouched")
-	s.says("walls", "masks", "0\n0\nkept")
-	s.says("walls", "readonly", "touch: /x: Read-only file system\n1\ny")
+	s.wantOutput("walls", "free", "0")
+	s.wantOutput("walls", "own", "mkdir: can't create directory '/x': Operation not permitted\ntouched")
+	s.wantOutput("walls", "masks", "0\n0\nkept")
+	s.wantOutput("walls", "readonly", "touch: /x: Read-only file system\n1\ny")
 	s.contains(s.waiting("lost", "CreateContainerError"), `cannot load seccomp profile "`+profiles+`/none.json"`)
 }
 
@@ -142,7 +142,7 @@ func TestSysctlsAndAppArmor(t *testing.T) {
 		probe{"c", "", "cat /proc/sys/kernel/shm_rmid_forced /proc/sys/net/ipv4/ip_unprivileged_port_start", ""}))
 	s.apply(probes("unsafe", "  securityContext: {sysctls: [{name: kernel.msgmax, value: \"65536\"}]}", probe{"c", "", "true", ""}))
 	s.ended("safe")
-	s.says("safe", "c", "1\n7")
+	s.wantOutput("safe", "c", "1\n7")
 	p := s.ended("unsafe")
 	if p.Status.Reason != "SysctlForbidden" || p.Status.Message != `Pod was rejected: forbidden sysctl: "kernel.msgmax" not allowlisted` {
 		t.Errorf("unsafe: %s: %s", p.Status.Reason, p.Status.Message)
@@ -173,7 +173,7 @@ func TestUserNamespace(t *testing.T) {
 	if got := strings.Join(out[3:], " "); got != "0 0 0 0 0 0 0 0 no mounts" {
 		t.Errorf("owners: %q", got)
 	}
-	s.says("own", "nested", "0")
+	s.wantOutput("own", "nested", "0")
 	s.apply(probes("host", "  hostUsers: true", probe{"c", "", "cat /proc/self/uid_map", ""}))
 	s.ended("host")
 	if got := strings.Fields(s.kubectl("logs", "host")); len(got) != 3 || got[1] != "0" {
@@ -207,7 +207,7 @@ func TestCommandsThatCannotRun(t *testing.T) {
 			t.Errorf("%s: %v", name, end)
 		}
 	}
-	s.says("folder-made", "c", "/made/for/it")
+	s.wantOutput("folder-made", "c", "/made/for/it")
 	p := s.pod("absent")
 	if p.Status.Phase != v1.PodFailed || p.Status.ContainerStatuses[0].State.Terminated.StartedAt.Unix() != 0 {
 		t.Errorf("absent: %v", p.Status)

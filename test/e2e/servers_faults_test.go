@@ -139,7 +139,7 @@ func (f *faultyServers) suffer(how fault, namespace string) {
 		_, err := other.CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
 		return err
 	})
-	f.Logf("  the others answer writes after %v", time.Since(began))
+	f.Logf("  the others accept writes after %v", time.Since(began))
 	f.replicas(other, namespace)
 	f.Logf("  controllers and scheduler have acted after %v", time.Since(began))
 	if how.kind == "cut" {

@@ -141,7 +141,7 @@ func TestThreeServers(t *testing.T) {
 		_, err := clients[1].CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "after"}}, metav1.CreateOptions{})
 		return err == nil || apierrors.IsAlreadyExists(err)
 	})
-	t.Logf("the API answers writes %v after kill -9 of the leader's server", time.Since(killed))
+	t.Logf("the API accepts writes %v after kill -9 of the leader's server", time.Since(killed))
 	kubectlByName(t, all)
 	within(t, time.Minute, "a controller acts", func() bool {
 		_, err := clients[1].CoreV1().ServiceAccounts("after").Get(t.Context(), "default", metav1.GetOptions{})

@@ -38,7 +38,7 @@ func (s *session) responses(url, want string) {
 	s.Helper()
 	var got string
 	var err error
-	s.until(url+" answers "+want, func() bool {
+	s.until(url+" responds with "+want, func() bool {
 		got, err = fetch(url)
 		return err == nil && got == want
 	})

@@ -78,7 +78,7 @@ func forwarded(s *session, pod string, port int) string {
 	n, _ := out.Read(buf)
 	m := regexp.MustCompile(`127\.0\.0\.1:(\d+)`).FindSubmatch(buf[:n])
 	if m == nil {
-		s.Fatalf("port-forward says %q", buf[:n])
+		s.Fatalf("port-forward printed %q", buf[:n])
 	}
 	resp, err := http.Get("http://127.0.0.1:" + string(m[1]))
 	if err != nil {

@@ -109,7 +109,7 @@ func (s *session) forwards(env []string) {
 	clients.Wait()
 	if resp, err := http.Get("http://127.0.0.1:" + ports["81"]); err == nil {
 		resp.Body.Close()
-		s.Error("port 81 answers")
+		s.Error("port 81 accepts connections")
 	}
 	s.until("the closed port is told of", func() bool {
 		return strings.Contains(output(), "error forwarding port 81 to pod") && strings.Contains(output(), "connection refused")

@@ -62,10 +62,10 @@ func TestEmptyDirAndHostPath(t *testing.T) {
 	if p := s.ended("folders"); p.Status.Phase != v1.PodSucceeded {
 		t.Errorf("folders: %v", p.Status)
 	}
-	s.says("folders", "disk", "from init\n777\ntouch: /r/f: Read-only file system")
-	s.says("folders", "memory", "tmpfs\n8192")
-	s.says("folders", "host", "of the host\nof the host\nmade")
-	s.says("folders", "sub", "of the host\n1")
+	s.wantOutput("folders", "disk", "from init\n777\ntouch: /r/f: Read-only file system")
+	s.wantOutput("folders", "memory", "tmpfs\n8192")
+	s.wantOutput("folders", "host", "of the host\nof the host\nmade")
+	s.wantOutput("folders", "sub", "of the host\n1")
 	s.until("the wrong type is told of", func() bool {
 		return strings.Contains(s.kubectl("describe", "pod", "wrong"), `MountVolume.SetUp failed for volume "wrong" : hostPath type check failed: `+host+`/file is not a directory`)
 	})
@@ -104,7 +104,7 @@ func TestMountPropagation(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ended("propagates")
-	s.says("propagates", "private", "")
+	s.wantOutput("propagates", "private", "")
 }
 
 // A pod is evicted when a volume exceeds its sizeLimit.
@@ -310,7 +310,7 @@ func TestServiceAccountTokensAndProjectedVolumes(t *testing.T) {
 	}
 	claims := decode(t, out[4])
 	s.contains(claims, `"aud":["vault"]`, `"sub":"system:serviceaccount:`+s.namespace+`:robot"`, `"pod":{"name":"robot"`, `"node":{"name":"`+s.node()+`"`)
-	s.says("none", "c", "0")
+	s.wantOutput("none", "c", "0")
 	for path, good := range map[string]bool{account + "/token": true, "/v/token": false} {
 		config, err := s.cluster.Config()
 		if err != nil {

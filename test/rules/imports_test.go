@@ -167,7 +167,7 @@ func TestOnlyMainImportsCompositionRoot(t *testing.T) {
 
 // unlinked lists the packages that each binary must not link, and why.
 var unlinked = []struct{ binary, prefix, why string }{
-	{"cmd/proa", "k8s.io/kubernetes", "proa is independent of upstream's programs"},
+	{"cmd/proa", "k8s.io/kubernetes", "proa is independent of upstream's components"},
 	{"cmd/proa", "github.com/opencontainers/runc", "libcontainer's init must re-execute the small keeper, never proa"},
 	{"pkg/proatest", "github.com/proa-project/proa/internal", "tests of others get a small package that starts proa"},
 	{"cmd/proa-keeper", "k8s.io/", "the keeper is one small process a node"},

@@ -188,7 +188,7 @@ func stream(subresource string, overSPDY bool) open {
 		case err := <-failed:
 			return fmt.Errorf("the session ended: %w", err)
 		case <-time.After(patience):
-			return errors.New("no answer")
+			return errors.New("no response")
 		}
 	}
 }

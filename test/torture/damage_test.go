@@ -14,9 +14,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestDamagedFiles corrupts the files of the data directory one at a time. The cluster must either start with all its
+// TestCorruptFiles corrupts the files of the data directory one at a time. The cluster must either start with all its
 // objects, or fail with an error that suggests a command.
-func TestDamagedFiles(t *testing.T) {
+func TestCorruptFiles(t *testing.T) {
 	r := newRandom(t)
 	v := start(t, newCluster(t))
 	v.run("ends", "exit 1")

@@ -48,7 +48,7 @@ func TestWatchesWithLowMemory(t *testing.T) {
 		t.Errorf("only %d watches", open)
 	}
 	if _, err := v.client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{}); err != nil {
-		t.Errorf("the server does not answer: %v", err)
+		t.Errorf("the server does not respond: %v", err)
 	}
 	if after, err := v.Status(t.Context()); err != nil || after.PID != before.PID {
 		t.Errorf("the server ended: %+v, %v", after, err)

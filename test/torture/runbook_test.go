@@ -102,7 +102,7 @@ func runbookSection(t *testing.T, all []section, heading string) section {
 }
 
 // followRunbook runs a section's commands. "proa join …" is the command that the latest `proa token create` has
-// printed. `proa status` is repeated until it prints what the page shows; all other commands must succeed at once.
+// printed. `proa status` is repeated until it prints what the page shows; all other commands must succeed on the first attempt.
 func (s *site) followRunbook(section section) {
 	var printed string
 	for _, step := range section.steps {

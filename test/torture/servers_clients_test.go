@@ -83,7 +83,7 @@ func (w *workload) stop() {
 func (w *workload) readAll() {
 	w.Helper()
 	for i, v := range w.all {
-		v.until("a list is answered", func() bool { return w.newClient(i).list(false) })
+		v.until("a list succeeds", func() bool { return w.newClient(i).list(false) })
 	}
 }
 

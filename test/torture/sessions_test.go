@@ -38,7 +38,7 @@ func TestSessionsWithLowMemory(t *testing.T) {
 		t.Errorf("one of %d sessions is refused", wanted)
 	}
 	if _, err := v.client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{}); err != nil {
-		t.Errorf("the server does not answer: %v", err)
+		t.Errorf("the server does not respond: %v", err)
 	}
 	if after, err := v.Status(t.Context()); err != nil || after.PID != before.PID || after.KeeperPID != before.KeeperPID {
 		t.Errorf("a process ended: %+v, %v", after, err)

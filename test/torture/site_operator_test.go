@@ -161,48 +161,48 @@ func (s *site) quoted(message, prefix string) string {
 // command to run next on that host.
 func (s *site) follow(h *host, failed, message string) (next string) {
 	s.Helper()
-	says := func(text string) bool { return strings.Contains(message, text) }
+	mentions := func(text string) bool { return strings.Contains(message, text) }
 	joinAsServer := func() string {
 		return printedJoin.FindString(s.eventually(s.workingServer(h), s.quoted(message, "proa token create --server")))
 	}
 	switch {
-	case says("To go back to the backup"):
+	case mentions("To go back to the backup"):
 		for _, server := range s.workingServers(h) {
 			s.must(server, s.quoted(message, "proa down"))
 			server.running = false
 		}
 		return failed
-	case says("would have no quorum without this server"), says("has no quorum, and may need this one"):
+	case mentions("would have no quorum without this server"), mentions("has no quorum, and may need this one"):
 		s.quoted(message, "proa up")
 		s.repair(&operation{})
 		return failed
-	case says("needs no recovery"), says("is not an address of this host"), says("Run `proa up` again"):
+	case mentions("needs no recovery"), mentions("is not an address of this host"), mentions("Run `proa up` again"):
 		return s.quoted(message, "proa up")
-	case says("now has this host's pod CIDR"), says("overlaps that of node"):
+	case mentions("now has this host's pod CIDR"), mentions("overlaps that of node"):
 		s.complete(s.start(h, s.quoted(message, "proa down --purge")))
 		return s.joinCommand(h)
-	case says("but its Node has"):
+	case mentions("but its Node has"):
 		s.eventually(s.workingServer(h), s.quoted(message, "kubectl delete node "+h.Name))
 		return s.quoted(message, "proa up")
-	case says("`kubectl delete node " + h.Name):
+	case mentions("`kubectl delete node " + h.Name):
 		s.eventually(s.workingServer(h), s.quoted(message, "kubectl delete node "+h.Name))
 		return failed
-	case says("`proa join --server URL`"):
-		if says("down --keep-pods") {
+	case mentions("`proa join --server URL`"):
+		if mentions("down --keep-pods") {
 			s.must(h, s.quoted(message, "proa down --keep-pods"))
 		}
 		return strings.Replace(s.quoted(message, "proa join"), "URL", "https://"+s.workingServer(h).Addr.String()+":6443", 1)
-	case says("then the same command again"):
+	case mentions("then the same command again"):
 		s.must(h, s.quoted(message, "proa down --keep-pods"))
 		return failed
-	case says("No server with a quorum responds"):
-		if slices.ContainsFunc(s.workingServers(h), func(other *host) bool { return says(other.Addr.String() + ":") }) {
+	case mentions("No server with a quorum responds"):
+		if slices.ContainsFunc(s.workingServers(h), func(other *host) bool { return mentions(other.Addr.String() + ":") }) {
 			return s.quoted(message, "proa up")
 		}
 		return joinAsServer()
-	case says("on a server of the current cluster"), says("if they have a quorum without this one"):
+	case mentions("on a server of the current cluster"), mentions("if they have a quorum without this one"):
 		return joinAsServer()
-	case says("run the same command again"):
+	case mentions("run the same command again"):
 		return failed
 	}
 	s.Fatalf("the message on %s names no next step that this test knows:\n%s", h.Name, message)

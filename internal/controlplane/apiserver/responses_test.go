@@ -55,8 +55,8 @@ func (r requests) status(verb, path, body string) metav1.Status {
 	return status.Status()
 }
 
-// TestAnswers compares response details that typed clients hide with those of the upstream API server.
-func TestAnswers(t *testing.T) {
+// TestResponseDetails compares response details that typed clients hide with those of the upstream API server.
+func TestResponseDetails(t *testing.T) {
 	r := requests{t, apitest.Start(t).Client.CoreV1().RESTClient()}
 
 	r.kind("POST", services, `{"metadata": {"name": "s"}, "spec": {"ports": [{"port": 80}]}}`)

@@ -6,7 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-func TestRefuse(t *testing.T) {
+func TestRejectionReason(t *testing.T) {
 	local := &v1.SecurityContext{AppArmorProfile: &v1.AppArmorProfile{Type: v1.AppArmorProfileTypeLocalhost}}
 	ofPod := func(kind v1.AppArmorProfileType) func(*v1.Pod) {
 		return func(p *v1.Pod) {

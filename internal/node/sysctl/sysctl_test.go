@@ -6,7 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-func TestRefuse(t *testing.T) {
+func TestRejectionReason(t *testing.T) {
 	allowed, errs := New([]string{"kernel.msg*", "net/core/somaxconn"})
 	if len(errs) > 0 {
 		t.Fatal(errs)

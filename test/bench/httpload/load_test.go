@@ -28,7 +28,7 @@ func listen(t *testing.T) (address, port string) {
 func TestServerRespondsWithItsPort(t *testing.T) {
 	address, port := listen(t)
 	if got, err := request(address); err != nil || got != port {
-		t.Errorf("answered %q, %v; want %s", got, err, port)
+		t.Errorf("got %q, %v; want %s", got, err, port)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestLoadRespectsRateLimit(t *testing.T) {
 	address, _ := listen(t)
 	got, err := load{address: address, clients: 4, rate: 50, duration: 400 * time.Millisecond}.run(context.Background())
 	if err != nil || got.Failed != 0 || got.Rate <= 0 || got.Rate > 51 || got.P50 <= 0 || got.P99 < got.P50 {
-		t.Errorf("%+v, %v; want at most 50 answers a second", got, err)
+		t.Errorf("%+v, %v; want at most 50 responses per second", got, err)
 	}
 }
 

@@ -6,7 +6,7 @@
 //	objects.yaml   the objects to begin with
 //	change.go      an object and the kind's published schema → changed objects
 //	server.go      both servers, on this host and without nodes or controllers
-//	answer.go      two responses → what differs
+//	response.go    two responses → what differs
 //	report.go      differences → text, grouped
 //	access.yaml    identities, their objects and requests, and the accepted differences
 //	access.go      those requests → what only proa allows

@@ -1,5 +1,5 @@
-# Runs the official tests of kubectl in the current folder, which has their source. PROA is the program, THIS_PLATFORM_BIN
-# the folder of kubectl, and WHAT the groups of tests.
+# Runs upstream's kubectl tests from the current directory, which holds their source. PROA is proa's binary,
+# THIS_PLATFORM_BIN the directory of kubectl, and WHAT the test groups.
 set -o errexit -o nounset -o pipefail
 
 export KUBE_ROOT=$PWD HOME=$PWD/home TMPDIR=$PWD/tmp KUBE_JUNIT_REPORT_DIR=$PWD/junit ALLOW_SKEW=1
@@ -7,7 +7,7 @@ export KUBECONFIG=$HOME/.kube/config
 mkdir -p "$HOME/.kube" "$TMPDIR"
 PATH=$THIS_PLATFORM_BIN:$PATH
 
-# The tests expect a server without accounts for pods and without ranges for nodes. The server ends with this shell.
+# The tests expect a server that creates no ServiceAccounts and allocates no pod CIDRs. It exits with this shell.
 "$PROA" up --ephemeral --api-only --controllers '*,-serviceaccount-controller,-node-ipam-controller' --service-cidr 10.0.0.0/24 >"$KUBECONFIG"
 server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
 export SECURE_API_PORT=${server##*:}
@@ -19,7 +19,7 @@ kubectl create serviceaccount admin --namespace kube-system
 token=$(kubectl create token admin --namespace kube-system --duration 24h)
 kubectl delete storageclass --all
 
-# Their certificate authority is called 127.0.0.1, and one file comes from the internet. Modules don't keep programs executable.
+# Their CA is named 127.0.0.1, and one file comes from the internet. Go modules drop the executable bit.
 sed -i "s/admin-token/$token/g" test/cmd/*.sh
 sed -i 's/CN\( \?\)=\( \?\)127.0.0.1/CN\1=\2proa-ca/g' hack/lib/util.sh
 sed -i 's#https://raw.githubusercontent.com/kubernetes/kubernetes/master/##' test/cmd/*.sh

@@ -93,6 +93,6 @@ func TestOneRunAtATime(t *testing.T) {
 	defer r.Close()
 	if other, err := Open(dir, nil); err == nil {
 		other.Close()
-		t.Error("two runs at work in one folder")
+		t.Error("two runs hold the same directory")
 	}
 }
