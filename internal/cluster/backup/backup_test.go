@@ -146,6 +146,22 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 
 // A restore that is killed while it exchanges files is completed by whoever opens the directory next.
 func TestInterruptedRestoreResumes(t *testing.T) {
+	interruptEachMove(t, func(l layout.Layout, _ string) error { return Resume(l) })
+}
+
+func TestRepeatingAnInterruptedRestoreKeepsTheOriginalFiles(t *testing.T) {
+	interruptEachMove(t, func(l layout.Layout, file string) error {
+		if _, err := restore(l, os.DevNull, false); err == nil {
+			t.Error("an empty file was restored")
+		}
+		_, err := restore(l, file, false)
+		return err
+	})
+}
+
+// interruptEachMove checks that finish completes a restore that was interrupted after any number of renames.
+func interruptEachMove(t *testing.T, finish func(l layout.Layout, file string) error) {
+	t.Helper()
 	from := testLayout(t)
 	fill(t, from)
 	file := filepath.Join(t.TempDir(), "backup")
@@ -176,8 +192,8 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := Resume(l); err != nil {
-			t.Fatalf("after %d moves: %v", moves, err)
+		if err := finish(l, file); err != nil || Installing(l) {
+			t.Fatalf("after %d moves: the restore is not complete: %v", moves, err)
 		}
 		for path, want := range map[string]string{
 			filepath.Join(l.Etcd(), "db"): "state", filepath.Join(l.PKI(), "ca.key"): "key", filepath.Join(result.Replaced, "etcd", "db"): "old",

@@ -12,12 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // These directories make a restore atomic. The files are written to the staging directory and synced. The directory is
 // then renamed to "restore.ready", and its files are swapped with the old ones. If the swap is interrupted, the next
-// process that finds "restore.ready" completes it.
+// process that finds "restore.ready" completes it. While "restore.ready" exists, even empty, no server has used the
+// restored files, so a repeated restore discards those and keeps the ones in "replaced".
 const (
 	stagingName = "restore" + unfinished
 	readyName   = "restore.ready"
@@ -27,8 +30,16 @@ const (
 // restore had begun to swap files, Resume completes the swap. Otherwise it deletes the staged files. If that would
 // leave no cluster, it returns an error instead, so that the server does not create an empty cluster.
 func Resume(l layout.Layout) error {
-	if err := resumeExchange(l); err != nil {
-		return err
+	if Installing(l) {
+		if _, err := complete(l); err != nil {
+			return fmt.Errorf("complete an interrupted restore: %w", err)
+		}
+	}
+	// "restore.ready" must not reappear after a power failure once the restored files are in use.
+	if fspath.Exists(replacedDir(l)) {
+		if err := atomicfile.SyncDir(l.Data); err != nil {
+			return err
+		}
 	}
 	staging := filepath.Join(l.Data, stagingName)
 	if _, err := os.Stat(staging); errors.Is(err, fs.ErrNotExist) {
@@ -43,16 +54,6 @@ func Resume(l layout.Layout) error {
 	return nil
 }
 
-func resumeExchange(l layout.Layout) error {
-	if _, err := os.Stat(filepath.Join(l.Data, readyName)); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if _, err := exchange(l); err != nil {
-		return fmt.Errorf("complete an interrupted restore: %w", err)
-	}
-	return nil
-}
-
 // install moves the staged files into the data directory. It returns the directory that holds the replaced files, or ""
 // if there were none.
 func install(l layout.Layout) (replaced string, err error) {
@@ -60,47 +61,67 @@ func install(l layout.Layout) (replaced string, err error) {
 	if err := checkDisks(l, staging); err != nil {
 		return "", err
 	}
-	if err := tree.Remove(replacedDir(l)); err != nil {
-		return "", err
+	if !Installing(l) {
+		if err := tree.Remove(replacedDir(l)); err != nil {
+			return "", err
+		}
 	}
 	if err := syncDisk(staging); err != nil {
 		return "", err
 	}
-	if err := os.Rename(staging, filepath.Join(l.Data, readyName)); err != nil {
-		return "", err
+	// Unlike os.Rename, the system call replaces the empty directory of an interrupted restore.
+	if err := unix.Rename(staging, filepath.Join(l.Data, readyName)); err != nil {
+		return "", &fs.PathError{Op: "rename", Path: staging, Err: err}
 	}
-	return exchange(l)
+	return complete(l)
 }
 
 func replacedDir(l layout.Layout) string { return filepath.Join(l.Data, "replaced") }
 
 // exchange moves the files in the readyName directory into the data directory, and moves the previous files to the
 // directory "replaced". It may be called again after an interruption.
-func exchange(l layout.Layout) (replaced string, err error) {
+func exchange(l layout.Layout) error {
 	ready, old := filepath.Join(l.Data, readyName), replacedDir(l)
 	files, err := os.ReadDir(ready)
 	if err != nil {
-		return "", err
+		return err
 	}
 	if err := os.MkdirAll(old, 0o700); err != nil {
-		return "", err
+		return err
 	}
 	for _, f := range files {
 		path := filepath.Join(l.Data, f.Name())
-		if err := os.Rename(path, filepath.Join(old, f.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", err
+		if err := moveAside(path, filepath.Join(old, f.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 		if err := os.Rename(filepath.Join(ready, f.Name()), path); err != nil {
-			return "", err
+			return err
 		}
 	}
-	if err := errors.Join(syncDisk(l.Data), os.Remove(ready)); err != nil {
+	return syncDisk(l.Data)
+}
+
+// moveAside renames path to aside. If aside exists, an interrupted restore has already saved the original there, and
+// path is that restore's copy, which is deleted.
+func moveAside(path, aside string) error {
+	if _, err := os.Lstat(aside); err == nil {
+		return tree.Remove(path)
+	}
+	return os.Rename(path, aside)
+}
+
+// complete exchanges the remaining files and marks the restore as finished. Its results are those of install.
+func complete(l layout.Layout) (replaced string, err error) {
+	if err := exchange(l); err != nil {
 		return "", err
 	}
-	if os.Remove(old) == nil { // succeeds only if no file was replaced
+	if err := os.Remove(filepath.Join(l.Data, readyName)); err != nil {
+		return "", err
+	}
+	if os.Remove(replacedDir(l)) == nil { // succeeds only if no file was replaced
 		return "", nil
 	}
-	return old, nil
+	return replacedDir(l), nil
 }
 
 // checkDisks returns an error if a directory that the restore would replace is or contains a mount point.

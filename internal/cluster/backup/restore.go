@@ -42,8 +42,11 @@ type Result struct {
 // has been read and checked. The replaced files are kept in the directory "replaced", until the next restore. If
 // Restore is interrupted, Resume completes it or cleans up.
 func Restore(ctx context.Context, c RestoreConfig) (Result, error) {
-	if err := resumeExchange(c.Layout); err != nil {
-		return Result{}, err
+	if Installing(c.Layout) {
+		c.Progress("Completing an interrupted restore")
+		if err := exchange(c.Layout); err != nil {
+			return Result{}, fmt.Errorf("complete an interrupted restore: %w", err)
+		}
 	}
 	info, err := stage(ctx, c)
 	if err != nil {
