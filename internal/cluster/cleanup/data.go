@@ -67,6 +67,9 @@ func removeData(ctx context.Context, l layout.Layout) error {
 	if paths, err = withoutMounts(l, paths, mounted); err != nil {
 		return err
 	}
+	if err := l.BeginPurge(); err != nil {
+		slog.Warn("Failed to record the start of the purge", "err", err) // a purge must work on a full disk
+	}
 	nodes := host.LocalNodes(l)
 	if slices.Contains(paths, l.Images()) {
 		nodes = append(nodes, l)

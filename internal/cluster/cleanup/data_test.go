@@ -3,6 +3,7 @@ package cleanup
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -57,6 +58,31 @@ func TestPurgeKeepsWhatWasThereBeforeTheCluster(t *testing.T) {
 	must(t, removeData(t.Context(), l))
 	expect(t, l, true, theirs...)
 	expect(t, l, false, append(ours, "kubelet.yaml", ".proa")...)
+}
+
+func TestAnIncompletePurgeMustBeRepeated(t *testing.T) {
+	l := isolatedLayout(t)
+	create(t, l, "thesis")
+	must(t, l.Make())
+	create(t, l, "cluster.json", "settings.json")
+	must(t, os.Mkdir(l.Etcd(), 0o700))
+	mountAt(t, "tmpfs", l.Etcd(), 0)
+	create(t, l, "etcd/file")
+	must(t, unix.Mount("", l.Etcd(), "", unix.MS_REMOUNT|unix.MS_RDONLY, ""))
+	if removeData(t.Context(), l) == nil {
+		t.Fatal("the purge of a read-only directory succeeded")
+	}
+	if unknown, err := l.UnknownFiles(); err != nil || len(unknown) > 0 {
+		t.Errorf("the leftovers count as unknown files: %v, %v", unknown, err)
+	}
+	if err := l.Make(); err == nil || !strings.Contains(err.Error(), "proa down --purge") {
+		t.Errorf("got %v, want the advice to purge again", err)
+	}
+	must(t, unix.Mount("", l.Etcd(), "", unix.MS_REMOUNT, ""))
+	must(t, removeData(t.Context(), l))
+	expect(t, l, true, "thesis")
+	expect(t, l, false, "etcd/file", ".proa")
+	must(t, l.Make())
 }
 
 func TestPurgeRemovesImportedImagesAndDirectoriesOfOlderReleases(t *testing.T) {

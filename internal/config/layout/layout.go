@@ -92,6 +92,9 @@ func DataDirs(runDir string) ([]string, error) {
 // Make creates the directories with mode 0700, the marker file, and two symlinks: Data/run points to Run, and Run/data
 // points to Data.
 func (l Layout) Make() error {
+	if l.purging() {
+		return fmt.Errorf("the cluster in %s is partly deleted: run `proa down --purge` again to finish", l.Data)
+	}
 	if err := os.MkdirAll(l.Data, 0o700); err != nil {
 		return fmt.Errorf("create directory: %w", err)
 	}

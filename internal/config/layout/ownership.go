@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -21,6 +22,7 @@ func (l Layout) Marker() string { return filepath.Join(l.Data, markerName) }
 const (
 	markerName   = ".proa"
 	markerHeader = "# This is a data directory of proa. `proa down --purge` deletes all of it except the names below.\n"
+	markerPurge  = "# A purge has begun.\n"
 )
 
 // Used reports whether proa has used the data directory. It does not rely on etcd/member or pki/ca.key, because kubeadm
@@ -70,6 +72,29 @@ func (l Layout) mark() error {
 	return nil
 }
 
+// BeginPurge records in the marker that the cluster's files are being deleted. Make fails from then on, so that no
+// cluster starts from what an interrupted purge left. It does nothing in a directory that proa never used.
+func (l Layout) BeginPurge() error {
+	if !l.Used() || l.purging() {
+		return nil
+	}
+	if err := l.mark(); err != nil {
+		return err
+	}
+	// Appending usually needs no new block, so it works on a full disk.
+	f, err := os.OpenFile(l.Marker(), os.O_WRONLY|os.O_APPEND|os.O_SYNC|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(markerPurge)
+	return errors.Join(err, f.Close())
+}
+
+func (l Layout) purging() bool {
+	text, err := os.ReadFile(l.Marker())
+	return err == nil && strings.HasSuffix(string(text), markerPurge)
+}
+
 // inputs are the files that users put into a data directory for proa to read.
 var inputs = []string{
 	"registries.yaml", "runtimes.yaml", "kubelet.yaml", "credential-providers.yaml", "audit-policy.yaml", "encryption.yaml", "authentication.yaml", "proxy.yaml",
@@ -113,7 +138,7 @@ var allowedInNew = []string{markerName, "images", "seccomp", "bin", "log", "pods
 func (l Layout) UnknownFiles() ([]string, error) {
 	used := l.Used()
 	// Report no unknown files on a permission error. That is safe, because the caller cannot modify the directory either.
-	if _, err := os.ReadFile(l.Cluster()); used && l.HoldsCluster() || errors.Is(err, fs.ErrPermission) {
+	if _, err := os.ReadFile(l.Cluster()); used && l.HoldsCluster() || l.purging() || errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	}
 	return l.names(func(name string) bool {
