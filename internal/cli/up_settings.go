@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -70,7 +71,7 @@ func (s *settingSources) load(cmd *cobra.Command, c *config.Config) error {
 
 // validateFlags runs the checks that need no cluster state, so that they fail before anything is created or stopped.
 func validateFlags(c config.Config) error {
-	return errors.Join(c.Validate(), nodeconfig.CheckFlags(c.Node))
+	return cmp.Or(c.Validate(), nodeconfig.CheckFlags(c.Node))
 }
 
 func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {
