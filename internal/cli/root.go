@@ -44,7 +44,7 @@ func Main(args []string, servers Servers) int {
 	case errors.As(err, &exit):
 		return int(exit)
 	case !errors.Is(err, process.ErrReported):
-		fmt.Fprintln(os.Stderr, "error:", printable.Block(err.Error())) // errors may contain untrusted text
+		fmt.Fprintln(os.Stderr, "error:", printable.Block(withSelection(err.Error(), root.PersistentFlags()))) // errors may contain untrusted text
 	}
 	return 1
 }
