@@ -94,10 +94,10 @@ func (s *Scheduler) assignedPodChanged(before, pod *v1.Pod) {
 	}
 }
 
-// pendingPodTerminating frees the node of a pod that only a finalizer keeps. If the pod is queued, its next attempt
-// reports why it is skipped.
+// pendingPodTerminating frees the node of a pod that is being deleted. If a finalizer keeps it in the queue, its next
+// attempt reports why it is skipped.
 func (s *Scheduler) pendingPodTerminating(pod *v1.Pod) {
-	if _, assumed := s.cluster.NodeOf(pod.UID); assumed || !s.queue.Has(pod.UID) {
+	if _, assumed := s.cluster.NodeOf(pod.UID); assumed || !s.queue.Has(pod.UID) || len(pod.Finalizers) == 0 {
 		s.podDeleted(pod)
 		return
 	}
