@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // limitHugePages limits the use and the reservation of each page size to its amount in the list, or to zero. It does
@@ -20,7 +22,7 @@ func (t *Tree) limitHugePages(dir string, amounts v1.ResourceList) error {
 		name := filepath.Base(file)
 		size := strings.Replace(strings.Split(name, ".")[1], "B", "i", 1) // the kernel's 2MB is 2Mi
 		amount := amounts[v1.ResourceName(v1.ResourceHugePagesPrefix+size)]
-		err = errors.Join(err, t.write("hugetlb", dir, setting{name, strconv.FormatInt(amount.Value(), 10)}))
+		err = errors.Join(err, t.write("hugetlb", dir, setting{name, strconv.FormatInt(saturate.Value(amount), 10)}))
 	}
 	return err
 }
