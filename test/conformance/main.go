@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/proa-project/proa/test/conformance/internal/assets"
 	"github.com/proa-project/proa/test/conformance/internal/suite"
 	"github.com/proa-project/proa/test/conformance/internal/testnode"
 )
@@ -27,7 +28,7 @@ func main() {
 		err = c.run(ctx)
 	}
 	switch {
-	case errors.Is(err, flag.ErrHelp):
+	case errors.Is(err, flag.ErrHelp), errors.Is(err, assets.ErrPacked):
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "interrupted; run the same command to resume")
 		os.Exit(130)
@@ -40,6 +41,7 @@ func main() {
 // config of one invocation.
 type config struct {
 	selection suite.Selection
+	transfer  assets.Transfer
 	root      string // directory of proa's source
 	state     string // directory of the cluster and of the runs
 	cache     string
@@ -62,6 +64,7 @@ func parse(args []string) (config, error) {
 		return c, err
 	}
 	f := flag.NewFlagSet("conformance", flag.ContinueOnError)
+	c.transfer.AddFlags(f)
 	f.BoolVar(&c.node, "node", false, "run the node suite (test/e2e_node), except the specs in node-exclusions.txt")
 	f.StringVar(&c.selection.Focus, "focus", "", "run the tests whose names match this regular expression")
 	f.StringVar(&c.selection.Skip, "skip", "", "skip the tests whose names match this regular expression")

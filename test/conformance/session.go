@@ -23,13 +23,20 @@ import (
 
 // run builds the assets, runs the selected specs and publishes the report.
 func (c config) run(ctx context.Context) error {
-	made, err := assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
-	if err != nil {
-		return err
-	}
 	selectSpecs, judge := c.clusterSpecs, c.judge
 	if c.node {
 		selectSpecs, judge = c.nodeSpecs, c.judgeNode
+	}
+	var made assets.Assets
+	err := c.transfer.Obtain(ctx, &made, func() (err error) {
+		made, err = assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
+		if err == nil && !c.list {
+			_, err = selectSpecs(ctx, made) // caches the list of specs among the programs
+		}
+		return err
+	}, &made.Programs, &made.Images)
+	if err != nil {
+		return err
 	}
 	specs, err := selectSpecs(ctx, made)
 	if err != nil {

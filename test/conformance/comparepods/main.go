@@ -39,6 +39,7 @@ type options struct {
 	root, focus                      string
 	seed, random, parallel, attempts int
 	fresh, replay, keep              bool
+	transfer                         assets.Transfer
 }
 
 func main() {
@@ -54,6 +55,7 @@ func main() {
 	flag.BoolVar(&o.fresh, "fresh", false, "record upstream again")
 	flag.BoolVar(&o.replay, "replay", false, "reuse proa's recordings too, to work on the allowlist")
 	flag.BoolVar(&o.keep, "keep", false, "keep the directories with both sides' logs")
+	o.transfer.AddFlags(flag.CommandLine)
 	flag.Parse()
 	var err error
 	switch flag.Arg(0) {
@@ -64,7 +66,7 @@ func main() {
 	default:
 		err = run(ctx, o)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, assets.ErrPacked) {
 		fmt.Fprintln(os.Stderr, "comparepods:", err)
 		os.Exit(1)
 	}
@@ -128,13 +130,17 @@ func newJobs(ctx context.Context, o options) (upstream, proa job, err error) {
 		return upstream, proa, err
 	}
 	config := assets.Config{Module: filepath.Join(root, "test", "conformance"), Cache: filepath.Join(cache, "proa", "conformance"), Log: os.Stdout}
+	api, node := &upstream.APIServer, &upstream.Node
+	err = o.transfer.Obtain(ctx, &upstream, func() (err error) {
+		if *api, err = assets.MakeAPIServer(ctx, config); err == nil {
+			*node, err = assets.MakeNode(ctx, config)
+		}
+		return err
+	}, &api.Server, &api.Etcd, &node.Kubelet, &node.Runtime, &node.Images)
+	if err != nil {
+		return upstream, proa, err
+	}
 	upstream.Parallel = o.parallel
-	if upstream.APIServer, err = assets.MakeAPIServer(ctx, config); err != nil {
-		return upstream, proa, err
-	}
-	if upstream.Node, err = assets.MakeNode(ctx, config); err != nil {
-		return upstream, proa, err
-	}
 	proa = upstream
 	proa.Proa, proa.Output = filepath.Join(root, "bin", "proa"), filepath.Join(root, ".cache", "compare-pods")
 	// Containers inherit much from the kernel and from the caller.
