@@ -19,7 +19,6 @@ import (
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/volumes"
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/sys/process"
 )
 
 func newBackup(findCluster clusterFinder) *cobra.Command {
@@ -35,7 +34,8 @@ The file contains the cluster's private keys and Secrets, so store it securely.
 Use "proa restore" to restore it.`,
 		Example: `  proa backup cluster.tar.zst
   proa backup cluster.tar.zst --volumes`,
-		Args: cobra.ExactArgs(1),
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l, err := findCluster()
 			if err != nil {
@@ -140,7 +140,8 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
   proa restore --settings
   proa restore cluster.tar.zst --volumes --node worker --export worker.tar.zst
   proa restore worker.tar.zst --volumes    # on that node`,
-		Args: cobra.MaximumNArgs(1),
+		Annotations: declare(destroys, needsOwner, createsByDir),
+		Args:        cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.Layout, err = findCluster(); err != nil {
 				return err
@@ -195,9 +196,6 @@ func listSnapshots(out io.Writer, l layout.Layout) error {
 }
 
 func checkStopped(ctx context.Context, l layout.Layout) error {
-	if os.Geteuid() != 0 {
-		return process.ErrNotRoot
-	}
 	if _, err := control.Dial(l.Control()).Status(ctx); !errors.Is(err, control.ErrNotRunning) {
 		return errors.Join(err, fmt.Errorf("the cluster in %s is running: stop it with `proa down` first", l.Data))
 	}

@@ -34,14 +34,14 @@ func addCompletions(cmd *cobra.Command, selected *selection) {
 		"node":      selected.completeFrom(nodeCompletions),
 		"addons":    cobra.FixedCompletions([]string{addons.Ingress, addons.None}, cobra.ShellCompDirectiveNoFileComp),
 	}
-	switch cmd.CommandPath() {
-	case "proa":
+	switch {
+	case !cmd.HasParent():
 		flags[nameFlag] = completeClusters
-	case "proa why", "proa timeline":
+	case hasTrait(cmd, takesPod):
 		cmd.ValidArgsFunction, flags["from"], flags["to"] = firstArgument(pods), pods, pods
-	case "proa image rm":
+	case hasTrait(cmd, takesImages):
 		cmd.ValidArgsFunction = selected.completeFrom(selected.imageCompletions)
-	case "proa node remove", "proa node start", "proa node stop":
+	case hasTrait(cmd, takesLocalNodes):
 		cmd.ValidArgsFunction = selected.completeFrom(localNodeCompletions)
 	}
 	for name, complete := range flags {

@@ -33,10 +33,11 @@ func newCredential(findCluster clusterFinder) *cobra.Command {
 func newCredentialList(findCluster clusterFinder) *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:     "list",
-		Short:   "List the credentials that proa up and proa kubeconfig have issued",
-		Example: "  proa credential list",
-		Args:    cobra.NoArgs,
+		Use:         "list",
+		Short:       "List the credentials that proa up and proa kubeconfig have issued",
+		Example:     "  proa credential list",
+		Annotations: declare(reads, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findServer(findCluster)
 			if err != nil {
@@ -71,7 +72,8 @@ to 63b45cc, are not listed. To invalidate their copies, run "proa keys rotate" a
 "proa keys retire".`,
 		Example: `  proa credential revoke k3fq7zt2ma
   proa credential revoke alice`,
-		Args: cobra.MinimumNArgs(1),
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			l, err := findServer(findCluster)
 			if err != nil {

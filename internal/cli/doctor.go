@@ -1,8 +1,9 @@
 package cli
 
 import (
-	"github.com/spf13/cobra"
 	"os"
+
+	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/binaries"
 	"github.com/proa-project/proa/internal/cluster/datadir"
@@ -19,7 +20,8 @@ func newDoctor(findCluster clusterFinder) *cobra.Command {
 the cluster is running, also test the pod network. Exits with 1 if a check fails.`,
 		Example: `  proa doctor
   proa doctor --api-port 6443`,
-		Args: cobra.NoArgs,
+		Annotations: declare(reads, needsNothing),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

@@ -34,8 +34,9 @@ A purge leaves image layers, including private ones, in the host's image cache;
 		Example: `  proa down
   proa down --purge
   proa down --purge --name dev`,
-		Args:     noOperands,
-		PostRunE: func(*cobra.Command, []string) error { return unregisterCluster(findCluster) },
+		Annotations: declare(mayPurge, needsOwner),
+		Args:        noOperands,
+		PostRunE:    func(*cobra.Command, []string) error { return unregisterCluster(findCluster) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {
@@ -63,15 +64,15 @@ A purge leaves image layers, including private ones, in the host's image cache;
 			return down(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, purge)
 		},
 	}
-	cmd.Flags().BoolVar(&purge, "purge", false, "also delete the data directory, including the volumes of this host's nodes")
+	cmd.Flags().BoolVar(&purge, purgeFlag, false, "also delete the data directory, including the volumes of this host's nodes")
 	cmd.Flags().BoolVar(&keepPods, keepPodsFlag, false, "stop only the proa process, and leave the pods running")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --purge, do not ask on a terminal before deleting the volumes of a node that has joined a cluster")
 	cmd.Flags().BoolVar(&force, "force", false, "with --purge, remove a server even if the others have no quorum without it")
-	cmd.MarkFlagsMutuallyExclusive("purge", keepPodsFlag)
+	cmd.MarkFlagsMutuallyExclusive(purgeFlag, keepPodsFlag)
 	return cmd
 }
 
-const keepPodsFlag = "keep-pods"
+const purgeFlag, keepPodsFlag = "purge", "keep-pods"
 
 func downKeepingPods(ctx context.Context, out io.Writer, l layout.Layout) error {
 	if err := lifecycle.StopKeepingPods(ctx, l); err != nil {

@@ -23,7 +23,8 @@ envtest starts, and print the shell command that sets KUBEBUILDER_ASSETS. Does n
 require root.`,
 		Example: `  eval $(proa envtest)
   go test ./...`,
-		Args: cobra.NoArgs,
+		Annotations: declare(changes, needsNothing),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			export, err := envtest.Install()
 			if err != nil {

@@ -61,7 +61,8 @@ func newImagePull(findCluster clusterFinder) *cobra.Command {
 are used for this pull. They are not stored, but every pod can use the image.`,
 		Example: `  proa image pull nginx:1.29
   proa image pull private.example/app --creds user:password`,
-		Args: cobra.ExactArgs(1),
+		Annotations: declare(changesImages, needsCredentials, pullsImages),
+		Args:        cobra.ExactArgs(1),
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -99,7 +100,8 @@ func newImageList(findCluster clusterFinder) *cobra.Command {
 		Short:   "List images",
 		Example: `  proa image ls
   proa image ls --all-nodes -o json`,
-		Args: cobra.NoArgs,
+		Annotations: declare(reads, needsCredentials),
+		Args:        cobra.NoArgs,
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -186,8 +188,9 @@ func newImageRemove(findCluster clusterFinder) *cobra.Command {
 		Short:   "Remove or untag images",
 		Long: `Remove images. If an image has several names, only the given name is removed; an ID
 removes the image with all its names. Running containers are not affected.`,
-		Example: "  proa image rm app:1",
-		Args:    cobra.MinimumNArgs(1),
+		Example:     "  proa image rm app:1",
+		Annotations: declare(changesImages, needsCredentials, takesImages),
+		Args:        cobra.MinimumNArgs(1),
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -214,7 +217,8 @@ func newImagePrune(findCluster clusterFinder) *cobra.Command {
 another image takes its last tag, because no registry may have it.`,
 		Example: `  proa image prune
   proa image prune --all --all-nodes`,
-		Args: cobra.NoArgs,
+		Annotations: declare(changesImages, needsCredentials),
+		Args:        cobra.NoArgs,
 	}
 	stores := newImageStores(cmd, findCluster)
 	all := cmd.Flags().BoolP("all", "a", false, "also remove unused pulled images that have a tag")

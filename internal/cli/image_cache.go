@@ -31,27 +31,30 @@ another directory, or "off".`,
 		Example: "  sudo proa image cache info",
 	}
 	cmd.AddCommand(newImageCacheInfo(), &cobra.Command{
-		Use:     "prune",
-		Short:   "Delete the layers that no cluster uses",
-		Example: "  sudo proa image cache prune",
-		Args:    cobra.NoArgs,
-		RunE:    pruneImageCache,
+		Use:         "prune",
+		Short:       "Delete the layers that no cluster uses",
+		Example:     "  sudo proa image cache prune",
+		Annotations: declare(changesImages, needsNothing),
+		Args:        cobra.NoArgs,
+		RunE:        pruneImageCache,
 	}, &cobra.Command{
 		Use:   "save FILE|-",
 		Short: "Write all layers to an archive",
 		Long: `Write all layers, including those of private images, to an uncompressed archive.
 Use - to write to standard output.`,
-		Example: "  sudo proa image cache save - > images.cache",
-		Args:    cobra.ExactArgs(1),
-		RunE:    saveImageCache,
+		Example:     "  sudo proa image cache save - > images.cache",
+		Annotations: declare(reads, needsNothing),
+		Args:        cobra.ExactArgs(1),
+		RunE:        saveImageCache,
 	}, &cobra.Command{
 		Use:   "restore FILE|-",
 		Short: "Add the layers of an archive",
 		Long: `Add the layers of an archive that "proa image cache save" has written. Containers
 will run its files, so restore only archives that you trust.`,
-		Example: "  sudo proa image cache restore images.cache",
-		Args:    cobra.ExactArgs(1),
-		RunE:    restoreImageCache,
+		Example:     "  sudo proa image cache restore images.cache",
+		Annotations: declare(changesImages, needsNothing),
+		Args:        cobra.ExactArgs(1),
+		RunE:        restoreImageCache,
 	})
 	return cmd
 }
@@ -59,10 +62,11 @@ will run its files, so restore only archives that you trust.`,
 func newImageCacheInfo() *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:     "info",
-		Short:   "Show the size of the cache and the clusters that use it",
-		Example: "  sudo proa image cache info -o json",
-		Args:    cobra.NoArgs,
+		Use:         "info",
+		Short:       "Show the size of the cache and the clusters that use it",
+		Example:     "  sudo proa image cache info -o json",
+		Annotations: declare(reads, needsNothing),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cache, err := datadir.ImageCache().Host()
 			if err != nil {

@@ -21,7 +21,8 @@ compressed) or an OCI layout directory. Use - to read standard input.`,
 		Example: `  docker save app:1 | proa image import -
   proa image import app.tar --name registry.example/app:1
   proa image import app.tar --all-nodes`,
-		Args: cobra.ExactArgs(1),
+		Annotations: declare(changesImages, needsCredentials),
+		Args:        cobra.ExactArgs(1),
 	}
 	stores, opts := newImageStores(cmd, findCluster), importFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return stores.importFile(cmd, args[0], *opts) }

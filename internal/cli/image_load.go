@@ -30,7 +30,8 @@ immediately, and pods that still run a previous image of that name are listed.
 Archives are accepted too, as by "proa image import".`,
 		Example: `  docker build -t shop:dev . && proa image load shop:dev
   proa image load shop:dev --engine podman --all-nodes`,
-		Args: cobra.MinimumNArgs(1),
+		Annotations: declare(changesImages, needsCredentials),
+		Args:        cobra.MinimumNArgs(1),
 	}
 	stores, opts := newImageStores(cmd, findCluster), importFlags(cmd)
 	only := cmd.Flags().String("engine", "", `"docker" or "podman" (default: the first of them that has the image)`)

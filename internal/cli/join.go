@@ -27,11 +27,12 @@ The token can also be passed in $` + config.TokenEnv + `.`
 func newJoin(findCluster clusterFinder) *cobra.Command {
 	var c config.Config
 	cmd := &cobra.Command{
-		Use:     "join",
-		Short:   "Join this host to an existing cluster",
-		Long:    "Join this host to an existing cluster, and wait until its node is Ready.\n" + joinLong,
-		Example: "  proa join --server https://192.0.2.10:6443 --token TOKEN --ca-hash sha256:HASH",
-		Args:    cobra.NoArgs,
+		Use:         "join",
+		Short:       "Join this host to an existing cluster",
+		Long:        "Join this host to an existing cluster, and wait until its node is Ready.\n" + joinLong,
+		Example:     "  proa join --server https://192.0.2.10:6443 --token TOKEN --ca-hash sha256:HASH",
+		Annotations: declare(changes, needsOwner, createsByDir),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := completeJoin(&c, findCluster); err != nil {
 				return err
@@ -62,7 +63,8 @@ func newAgent(findCluster clusterFinder, run func(context.Context, config.Config
 		Long:  "Run a node of an existing cluster in the foreground. It joins first, if necessary.\n" + joinLong,
 		Example: `  proa agent --server https://192.0.2.10:6443 --token TOKEN --ca-hash sha256:HASH
   proa agent                      # after the node has joined`,
-		Args: cobra.NoArgs,
+		Annotations: declare(changes, needsOwner, createsByDir),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.Flags = flagsOf(cmd)
 			if err := completeJoin(&c, findCluster); err != nil {

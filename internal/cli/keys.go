@@ -38,8 +38,9 @@ func newKeysRotate(findCluster clusterFinder) *cobra.Command {
 		Short: "Move the cluster to new keys; the old ones stay valid",
 		Long: `Generate new keys, and wait until the running servers, the Ready nodes and their pods
 use them. The rotation continues if this command is interrupted; run it again to wait.`,
-		Example: "  proa keys rotate",
-		Args:    cobra.NoArgs,
+		Example:     "  proa keys rotate",
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := requestKeys(cmd.Context(), findCluster, rotation.Rotate)
 			moving := func() bool {
@@ -69,10 +70,11 @@ use them. The rotation continues if this command is interrupted; run it again to
 func newKeysStatus(findCluster clusterFinder) *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:     "status",
-		Short:   "Show the stage of the rotation, and who still needs the old keys",
-		Example: "  proa keys status",
-		Args:    cobra.NoArgs,
+		Use:         "status",
+		Short:       "Show the stage of the rotation, and who still needs the old keys",
+		Example:     "  proa keys status",
+		Annotations: declare(reads, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := requestKeys(cmd.Context(), findCluster, rotation.Continue)
 			if err != nil {
@@ -96,8 +98,9 @@ func newKeysRetire(findCluster clusterFinder) *cobra.Command {
 		Short: "Stop trusting the old keys",
 		Long: `Stop trusting the old keys, and revoke the join tokens from before the rotation. This
 cannot be undone. The command is rejected while something is known to need the old keys.`,
-		Example: "  proa keys retire",
-		Args:    cobra.NoArgs,
+		Example:     "  proa keys retire",
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request, out := rotation.Retire, cmd.OutOrStdout()
 			if force {

@@ -36,6 +36,7 @@ func newKubectl(selected *selection) *cobra.Command {
 and $PROA_CLUSTER take precedence over $KUBECONFIG.`,
 		Example: `  proa kubectl get pods -A
   proa kubectl --name dev get nodes`,
+		Annotations:        declare(reads, needsCredentials),
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, err := selected.cutFrom(args)

@@ -29,7 +29,8 @@ func newList() *cobra.Command {
 context. Select a cluster with --name or, if it has no name, with --data-dir.`,
 		Example: `  proa list
   proa list -o json`,
-		Args: cobra.NoArgs,
+		Annotations: declare(reads, needsNothing),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			clusters := inventory.List(userconfig.CallersFiles())
 			for i, c := range clusters {

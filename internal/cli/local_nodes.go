@@ -127,6 +127,7 @@ func newNodeAdd(findCluster clusterFinder) *cobra.Command {
 the server's settings and imported images. The default name is worker-N.`,
 		Example: `  proa node add
   proa node add east --node-labels topology.kubernetes.io/zone=east`,
+		Annotations: declare(changes, needsOwner),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if len(names) == 0 {
 				names = []string{""}
@@ -146,10 +147,11 @@ the server's settings and imported images. The default name is worker-N.`,
 
 func newNodeStart(findCluster clusterFinder) *cobra.Command {
 	return &cobra.Command{
-		Use:     "start NAME...",
-		Short:   "Start a local node that is stopped",
-		Example: "  proa node start worker-1",
-		Args:    cobra.MinimumNArgs(1),
+		Use:         "start NAME...",
+		Short:       "Start a local node that is stopped",
+		Example:     "  proa node start worker-1",
+		Annotations: declare(changes, needsOwner, takesLocalNodes),
+		Args:        cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return changeNodes(cmd, findCluster, "Starting the node", names, func(nodes control.LocalNodes, name string) (string, error) {
 				return "node " + name + " is Ready", nodes.Start(cmd.Context(), name)
@@ -164,8 +166,9 @@ func newNodeStop(findCluster clusterFinder) *cobra.Command {
 		Short: "Stop a local node, as if its host had failed",
 		Long: `Stop a local node and its pods without notifying the cluster, as if its host had failed.
 Its volumes are kept. It stays stopped until "proa node start".`,
-		Example: "  proa node stop worker-1",
-		Args:    cobra.MinimumNArgs(1),
+		Example:     "  proa node stop worker-1",
+		Annotations: declare(changes, needsOwner, takesLocalNodes),
+		Args:        cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return changeNodes(cmd, findCluster, "Stopping the node", names, func(nodes control.LocalNodes, name string) (string, error) {
 				return "node " + name + " is stopped; the cluster marks it NotReady within a minute", nodes.Stop(cmd.Context(), name)
@@ -182,8 +185,9 @@ func newNodeRemove(findCluster clusterFinder) *cobra.Command {
 		Short:   "Remove a local node",
 		Long: `Stop a local node, and delete its pods, its Node and its data directory. To move the
 pods gracefully, run "kubectl drain" first.`,
-		Example: "  proa node remove worker-2",
-		Args:    cobra.MinimumNArgs(1),
+		Example:     "  proa node remove worker-2",
+		Annotations: declare(destroys, needsOwner, takesLocalNodes),
+		Args:        cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return changeNodes(cmd, findCluster, "Removing the node", names, func(nodes control.LocalNodes, name string) (string, error) {
 				deleted, err := nodes.Remove(cmd.Context(), control.NodeRemoval{Name: name, DeleteVolumes: deleteVolumes})
@@ -205,11 +209,12 @@ pods gracefully, run "kubectl drain" first.`,
 func newNodeList(findCluster clusterFinder) *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:     "list",
-		Aliases: []string{"ls"},
-		Short:   "List the cluster's nodes on this host",
-		Example: "  proa node list -o json",
-		Args:    cobra.NoArgs,
+		Use:         "list",
+		Aliases:     []string{"ls"},
+		Short:       "List the cluster's nodes on this host",
+		Example:     "  proa node list -o json",
+		Annotations: declare(reads, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			nodes, server, err := dialLocalNodes(cmd.Context(), findCluster)
 			if err != nil {

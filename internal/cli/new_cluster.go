@@ -24,7 +24,7 @@ const apiPortFlag = "api-port"
 func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err error) {
 	l := c.Layout
 	name := datadir.NameOf(l.Data)
-	if name == datadir.DefaultName || name == "" && cmd.Name() != "up" || rootless.Inside() || os.Geteuid() != 0 && datadir.NeedsRoot(l) {
+	if name == datadir.DefaultName || name == "" && !hasTrait(cmd, registersDir) || rootless.Inside() || os.Geteuid() != 0 && datadir.NeedsRoot(l) {
 		return func() {}, nil
 	}
 	var reservation io.Closer = io.NopCloser(nil)

@@ -31,8 +31,9 @@ until proa is restarted.
 
 If the host has systemd-logind and the node's configuration sets
 shutdownGracePeriod, this happens automatically when the host shuts down.`,
-		Example: "  proa node shutdown --grace 60s --critical-grace 10s",
-		Args:    cobra.NoArgs,
+		Example:     "  proa node shutdown --grace 60s --critical-grace 10s",
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.CriticalGrace > 0 && s.Grace == 0 {
 				return errors.New("--critical-grace requires --grace")

@@ -20,10 +20,11 @@ func newPodCIDR(findCluster clusterFinder) *cobra.Command {
 		Example: "  proa pod-cidr add 10.48.0.0/12",
 	}
 	cmd.AddCommand(newPodCIDRAdd(findCluster), &cobra.Command{
-		Use:     "list",
-		Short:   "List the cluster's pod ranges and how many nodes use them",
-		Example: "  proa pod-cidr list",
-		Args:    cobra.NoArgs,
+		Use:         "list",
+		Short:       "List the cluster's pod ranges and how many nodes use them",
+		Example:     "  proa pod-cidr list",
+		Annotations: declare(reads, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := openRanges(cmd.Context(), findCluster)
 			if err != nil {
@@ -47,7 +48,8 @@ Run this on a server. Every node first checks that its host has no route into th
 A range cannot be removed again.`,
 		Example: `  proa pod-cidr add 10.48.0.0/12
   proa pod-cidr add 10.48.0.0/12 fd00:10:48::/52    # dual-stack`,
-		Args: cobra.MinimumNArgs(1),
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var wanted prefixes
 			if err := wanted.Set(strings.Join(args, ",")); err != nil {

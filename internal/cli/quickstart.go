@@ -33,10 +33,11 @@ import (
 
 func newQuickstart(findCluster clusterFinder) *cobra.Command {
 	return &cobra.Command{
-		Use:     "quickstart",
-		Short:   "Run a sample pod from the built-in image",
-		Example: "  proa quickstart",
-		Args:    cobra.NoArgs,
+		Use:         "quickstart",
+		Short:       "Run a sample pod from the built-in image",
+		Example:     "  proa quickstart",
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

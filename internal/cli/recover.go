@@ -23,8 +23,9 @@ again with a token from "proa token create --server"; its volumes are kept.
 
 The command is rejected while another server responds, unless --force is set.
 A server that is not a systemd service is restarted as a background process.`,
-		Example: "  proa recover",
-		Args:    cobra.NoArgs,
+		Example:     "  proa recover",
+		Annotations: declare(destroys, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
 			if c.Layout, err = findCluster(); err != nil {

@@ -25,7 +25,8 @@ servers, pass it as --server to get a single context that fails over between the
 		Example: `  proa kubeconfig > cluster.yaml
   proa kubeconfig --server api.example.com > cluster.yaml
   proa kubeconfig --name alice --group developers --ttl 8h > alice.yaml`,
-		Args: cobra.NoArgs,
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findServer(findCluster)
 			if err != nil {

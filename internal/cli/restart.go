@@ -22,8 +22,9 @@ and wait until its node is Ready. Pods keep running.
 
 The new process runs this binary and reads the configuration files again, so use this
 command after an upgrade or a change to one of those files.`,
-		Example: "  proa restart",
-		Args:    cobra.NoArgs,
+		Example:     "  proa restart",
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

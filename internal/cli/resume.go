@@ -17,8 +17,9 @@ func newResume(findCluster clusterFinder) *cobra.Command {
 A server that crashes repeatedly soon after starting pauses the suspect component, while
 the API and running pods keep working. "proa status" names the component and, where it is
 known, the object. Delete or fix that object first, or the server will crash again.`,
-		Example: "  proa resume",
-		Args:    cobra.NoArgs,
+		Example:     "  proa resume",
+		Annotations: declare(changes, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

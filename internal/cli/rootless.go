@@ -110,7 +110,7 @@ func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.
 				return run(cmd, args)
 			}
 			c := rootless.Config{Lifetime: rootless.Temporary}
-			if cmd.Name() == "pull" {
+			if hasTrait(cmd, pullsImages) {
 				c.APIPort = config.APIPortOf(config.Config{Layout: l})
 			}
 			return lifecycle.RunRootless(cmd.Context(), l, c)

@@ -16,8 +16,9 @@ func newRuntime(findCluster clusterFinder, run func(context.Context, config.Conf
 		Long: `Run only the container runtime in the foreground, for crictl or another node agent.
 It serves CRI v1 on a Unix socket and prints the socket's address. Containers keep
 running when it exits; "proa down" stops them.`,
-		Example: "  proa runtime --data-dir /var/lib/proa-runtime",
-		Args:    cobra.NoArgs,
+		Example:     "  proa runtime --data-dir /var/lib/proa-runtime",
+		Annotations: declare(changes, needsOwner, createsByDir),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

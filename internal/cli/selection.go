@@ -17,6 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/printable"
+	"github.com/proa-project/proa/internal/sys/trust"
 )
 
 // The flags that select a cluster.
@@ -43,9 +44,10 @@ func newSelection(root *cobra.Command) *selection {
 	s.flags.String(nameFlag, "", "name of the cluster (default: $"+datadir.NameEnv+", or "+datadir.DefaultName+")")
 	s.flags.String(clusterFlag, "", "same as --name, also for commands where --name has another meaning")
 	s.flags.String(dataDirFlag, layout.DefaultData, "select the cluster by its data directory instead")
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		s.cmd = cmd
 		s.warnOfOwnName()
+		return cmp.Or(trust.CheckEnv(), checkPrivilege(cmd, s.find))
 	}
 	return s
 }
@@ -123,7 +125,7 @@ func (s *selection) explicit() (string, error) {
 	if hasData && !sameCluster(dir, data) {
 		return "", fmt.Errorf("%s %s and --data-dir %s select different clusters: use only one of them", source, name, data)
 	}
-	if !exists && !acceptsNewName(s.cmd) {
+	if !exists && !hasTrait(s.cmd, createsByName) && !purges(s.cmd) {
 		return "", unknownName(s.cmd, source, name)
 	}
 	return dir, nil
@@ -135,15 +137,9 @@ func sameCluster(a, b string) bool {
 	return errA == nil && errB == nil && first.Data == second.Data
 }
 
-// acceptsNewName reports whether cmd accepts the name of a nonexistent cluster, because it creates or purges clusters.
-func acceptsNewName(cmd *cobra.Command) bool {
-	purge, _ := cmd.Flags().GetBool("purge") // false for commands without --purge
-	return purge || slices.Contains([]string{"proa up", "proa server"}, cmd.CommandPath())
-}
-
 func unknownName(cmd *cobra.Command, source, name string) error {
 	advice := fmt.Sprintf("`proa up --name %s` creates it", name)
-	if slices.Contains([]string{"proa restore", "proa join", "proa agent", "proa runtime"}, cmd.CommandPath()) {
+	if hasTrait(cmd, createsByDir) {
 		dir, _ := datadir.Named(name)
 		advice = "to create it with this command, use --data-dir " + dir
 	}
@@ -173,21 +169,6 @@ func (s *selection) implicit() (string, error) {
 		fmt.Fprintln(s.cmd.ErrOrStderr(), printable.Line(notice))
 	}
 	return cmp.Or(dir, datadir.Default()), err
-}
-
-// intentOf classifies a command by its effect on the cluster. The default is inventory.Change, which ignores the
-// current kubeconfig context when selecting a cluster.
-func intentOf(cmd *cobra.Command) inventory.Intent {
-	purge, _ := cmd.Flags().GetBool("purge") // false for commands without --purge
-	switch {
-	case purge || slices.Contains([]string{"proa restore", "proa recover", "proa node remove"}, cmd.CommandPath()):
-		return inventory.Destroy
-	case slices.Contains([]string{"status", "settings", "list", "ls", "why", "timeline", "ui", "doctor", "support-bundle", "kubectl"}, cmd.Name()):
-		return inventory.Read
-	case strings.HasPrefix(cmd.CommandPath(), "proa image "):
-		return inventory.StoreImages
-	}
-	return inventory.Change
 }
 
 // ownNameFlag returns the command's own --name flag, such as an image name, or nil if --name selects the cluster.
@@ -223,23 +204,32 @@ func (s *selection) selects(name string) bool {
 	return exists && (!hasData || sameCluster(dir, data))
 }
 
-// protectLeadingName rewrites `proa --name X COMMAND` to `proa --cluster X COMMAND` if COMMAND defines its own --name
-// flag. Otherwise cobra would assign the cluster name X to that unrelated flag.
+// protectLeadingName keeps a cluster name before the command from reaching an unrelated flag of that command. If the
+// command defines its own --name, that flag becomes --cluster. If the command parses its own arguments, as kubectl
+// does, --cluster is applied here and removed.
 func protectLeadingName(root *cobra.Command, args []string) []string {
-	if cmd, _, err := root.Find(args); err != nil || ownNameFlag(cmd) == nil {
+	cmd, _, err := root.Find(args)
+	if err != nil || ownNameFlag(cmd) == nil && !cmd.DisableFlagParsing {
 		return args
 	}
-	args = slices.Clone(args)
-	for i := 0; i < len(args) && strings.HasPrefix(args[i], "--"); i++ {
-		flag, _, hasValue := strings.Cut(args[i], "=")
-		if flag == "--"+nameFlag {
-			args[i] = "--" + clusterFlag + args[i][len(flag):]
+	var leading []string
+	for len(args) > 1 && strings.HasPrefix(args[0], "--") {
+		flag, value, joined := strings.Cut(args[0][2:], "=")
+		words := args[:1]
+		if !joined {
+			value, words = args[1], args[:2]
 		}
-		if !hasValue {
-			i++
+		args = args[len(words):]
+		switch {
+		case flag == nameFlag && ownNameFlag(cmd) != nil:
+			leading = append(leading, "--"+clusterFlag, value)
+		case flag == clusterFlag && cmd.DisableFlagParsing:
+			_ = root.PersistentFlags().Set(clusterFlag, value) // a string flag accepts any value
+		default:
+			leading = append(leading, words...)
 		}
 	}
-	return args
+	return append(leading, args...)
 }
 
 // cutFrom applies proa's --name and --data-dir flags and removes them from kubectl's arguments. They are recognized at

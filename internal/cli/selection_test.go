@@ -49,8 +49,8 @@ func selectedBy(line string) (string, error) {
 	}
 	imports := &cobra.Command{Use: "import", RunE: run}
 	imports.Flags().StringArrayVar(&images, "name", nil, "")
-	root.AddCommand(imports, &cobra.Command{Use: "up", RunE: run}, &cobra.Command{Use: "status", RunE: run}, &cobra.Command{Use: "kubectl", RunE: run, DisableFlagParsing: true})
-	root.AddCommand(&cobra.Command{Use: "restore", RunE: run})
+	root.AddCommand(imports, &cobra.Command{Use: "up", RunE: run, Annotations: declare(changes, needsNothing, createsByName)}, &cobra.Command{Use: "status", RunE: run}, &cobra.Command{Use: "kubectl", RunE: run, DisableFlagParsing: true})
+	root.AddCommand(&cobra.Command{Use: "restore", RunE: run, Annotations: declare(destroys, needsNothing)})
 	root.SetArgs(protectLeadingName(root, strings.Fields(line)))
 	err := root.Execute()
 	return strings.Join(result, " "), err
@@ -77,6 +77,8 @@ func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 		"import --data-dir /srv --name t-dev":  "srv t-dev",
 		"kubectl --name t-dev get pods":        "t-dev get pods",
 		"--name t-dev kubectl get pods":        "t-dev get pods",
+		"--cluster t-dev kubectl get pods":     "t-dev get pods",
+		"--cluster=t-dev kubectl --cluster x":  "t-dev --cluster x",
 		"kubectl get pods --name=t-dev -A":     "t-dev get pods -A",
 		"kubectl --data-dir /srv get pods":     "srv get pods",
 		"kubectl expose pod a --name t-dev":    "t-env expose pod a --name t-dev",
@@ -88,12 +90,14 @@ func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"status --name t-dev --data-dir /srv": "select different clusters",
-		"status --name t-dev --cluster t-env": "select different clusters",
-		"status --name=":                      "not a valid cluster name",
-		"restore --data-dir=":                 "--data-dir is empty",
-		"up --name ../x":                      "not a valid cluster name",
-		"--name t-dve import":                 `no cluster named "t-dve"`,
+		"status --name t-dev --data-dir /srv":  "select different clusters",
+		"status --name t-dev --cluster t-env":  "select different clusters",
+		"--cluster t-dev kubectl --name t-env": "select different clusters",
+		"--cluster t-dve kubectl get pods":     `no cluster named "t-dve"`,
+		"status --name=":                       "not a valid cluster name",
+		"restore --data-dir=":                  "--data-dir is empty",
+		"up --name ../x":                       "not a valid cluster name",
+		"--name t-dve import":                  `no cluster named "t-dve"`,
 	} {
 		if _, err := selectedBy(line); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("proa %s: got %v, want %q", line, err, want)

@@ -29,7 +29,8 @@ func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
 container. Readiness is reported with sd_notify. Pods keep running when it exits.`,
 		Example: `  proa server
   proa server --ephemeral --api-only`,
-		Args: cobra.NoArgs,
+		Annotations: declare(changes, needsOwner, createsByName),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			c.Flags = flagsOf(cmd)
 			if c.Layout, err = findCluster(); err != nil {

@@ -22,7 +22,8 @@ hidden. To change a setting, pass its flag to "proa up"; to restore its default,
 "proa up --reset=NAME".`,
 		Example: `  proa settings
   proa settings --name dev > proa.yaml`,
-		Args: cobra.NoArgs,
+		Annotations: declare(reads, needsOwner),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

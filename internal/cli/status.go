@@ -32,7 +32,8 @@ selected nodes are ready.`,
 		Example: `  proa status
   proa status --wait 1m
   proa status --all-nodes -o json`,
-		Args: noOperands,
+		Annotations: declare(reads, needsCredentials),
+		Args:        noOperands,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if nodes.given() && wait > 0 {
 				return errors.New("--wait applies only to this host's node; for others, use `kubectl wait --for=condition=Ready node/NAME`")

@@ -36,7 +36,8 @@ collected. Names, labels, images, paths, addresses and the first words of errors
 and so may a secret that is part of one of those. Read the archive before you share it.`,
 		Example: `  proa support-bundle
   proa support-bundle report.tar.gz`,
-		Args: cobra.MaximumNArgs(1),
+		Annotations: declare(reads, needsOwner),
+		Args:        cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l, err := findCluster()
 			if err != nil {

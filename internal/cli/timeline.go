@@ -26,7 +26,8 @@ Colour is disabled if the output is not a terminal or NO_COLOR is set. Without a
 UTF-8 locale, the chart is drawn in ASCII.`,
 		Example: `  proa timeline web
   proa timeline web -n shop --all`,
-		Args: cobra.ExactArgs(1),
+		Annotations: declare(reads, needsCredentials, takesPod),
+		Args:        cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			access, err := openAccess(cmd.Context(), findCluster, kubeconfig)
 			if err != nil {

@@ -42,6 +42,7 @@ With --server, the host joins as an additional server for high availability. Any
 who has such a token can obtain the cluster's private keys.`,
 		Example: `  proa token create --ttl 1h
   proa token create --server`,
+		Annotations: declare(changes, needsOwner),
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) == 1 && server == asServer {
 				return nil

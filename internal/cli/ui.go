@@ -33,7 +33,8 @@ the browser; otherwise open the printed URL, which works once. It uses the
 credentials in $KUBECONFIG or, if that is unset, those of the cluster on this host.`,
 		Example: `  proa ui
   proa ui --port 8080`,
-		Args: cobra.NoArgs,
+		Annotations: declare(reads, needsCredentials),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

@@ -45,8 +45,9 @@ root, it runs rootless in your own user namespace.`,
   proa up -f proa.yaml
   proa up --cluster-cidr 10.42.0.0/16,fd00:10:42::/56      # dual-stack
   proa up --ephemeral > kubeconfig                         # for a CI job`,
-		Args: noOperands,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runUp(cmd, &c, sources, findCluster) },
+		Annotations: declare(changes, needsOwner, createsByName, registersDir),
+		Args:        noOperands,
+		RunE:        func(cmd *cobra.Command, _ []string) error { return runUp(cmd, &c, sources, findCluster) },
 	}
 	sources.addFlags(cmd.Flags())
 	proxyFlags(cmd.Flags())

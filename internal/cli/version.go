@@ -20,10 +20,11 @@ type versions struct {
 func newVersion() *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:     "version",
-		Short:   "Print the proa and Kubernetes API versions",
-		Example: "  proa version -o json",
-		Args:    cobra.NoArgs,
+		Use:         "version",
+		Short:       "Print the proa and Kubernetes API versions",
+		Example:     "  proa version -o json",
+		Annotations: declare(reads, needsNothing),
+		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := versions{version.Proa, version.Kubernetes, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
 			if format == asJSON {

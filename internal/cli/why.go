@@ -40,6 +40,7 @@ end may be an IP address.`,
   proa why web
   proa why --from web --to shop/db:5432
   proa why --from 192.0.2.7 --to web:53/udp`,
+		Annotations: declare(reads, needsCredentials, takesPod),
 		Args: func(cmd *cobra.Command, args []string) error {
 			if from != "" || to != "" {
 				return cobra.NoArgs(cmd, args)

@@ -2,6 +2,7 @@ package trust
 
 import (
 	"cmp"
+	"fmt"
 	"io/fs"
 	"math"
 	"os"
@@ -34,6 +35,16 @@ func ParseUID(text string) (uid int, ok bool) {
 	}
 	id, err := strconv.ParseUint(text, 10, 32)
 	return int(id), err == nil && id != math.MaxUint32 // MaxUint32 is an unset login UID
+}
+
+// CheckEnv returns an error if Env has an item that ParseUID rejects.
+func CheckEnv() error {
+	for item := range strings.SplitSeq(os.Getenv(Env), ",") {
+		if _, ok := ParseUID(item); !ok && strings.TrimSpace(item) != "" {
+			return fmt.Errorf("$%s: %.40q is not a UID: use numbers separated by commas, as `id -u USER` prints them, or %q", Env, item, everyoneName)
+		}
+	}
+	return nil
 }
 
 // FormatUID is the inverse of ParseUID.

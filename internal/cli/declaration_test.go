@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/proa-project/proa/internal/cluster/inventory"
+)
+
+func TestEveryCommandDeclaresItsEffectAndPrivilege(t *testing.T) {
+	for _, c := range visibleCommands(newRoot(Servers{})) {
+		if !c.HasAvailableSubCommands() && (effectOf(c) == "" || privilegeOf(c) == "") {
+			t.Errorf("%s lacks Annotations: declare(…)", c.CommandPath())
+		}
+	}
+}
+
+func TestTheEffectDeterminesHowTheClusterIsSelected(t *testing.T) {
+	for want, lines := range map[inventory.Intent][]string{
+		inventory.Read:        {"status", "keys status", "image ls", "node list", "why", "doctor"},
+		inventory.Change:      {"up", "down", "down --purge=false", "backup", "kubeconfig", "node stop"},
+		inventory.StoreImages: {"image load", "image pull", "image rm"},
+		inventory.Destroy:     {"down --purge", "stop --purge", "restore", "recover", "node remove"},
+	} {
+		for _, line := range lines {
+			cmd, flags, err := newRoot(Servers{}).Find(strings.Fields(line))
+			if err == nil {
+				err = cmd.ParseFlags(flags)
+			}
+			if err != nil || intentOf(cmd) != want {
+				t.Errorf("proa %s: got intent %v, %v; want %v", line, intentOf(cmd), err, want)
+			}
+		}
+	}
+}
