@@ -74,7 +74,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test torture soak critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods compare-controllers compare-lists
+SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test why-test torture soak critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods compare-controllers compare-lists
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -211,6 +211,11 @@ TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
 tutorial-test: setup build ## follow the tutorial literally; TRAEFIK=/path/to/traefik replaces conda-forge's
 	@hack/setup.sh test podman runc $(if $(filter file,$(origin TRAEFIK)),traefik)
 	PROA_TRAEFIK=$(TRAEFIK) go test -vet=off -count=1 -timeout 30m -v ./test/tutorial
+
+.PHONY: why-test
+why-test: setup build ## check `proa why` against broken and healthy setups; FOCUS=regexp
+	@hack/setup.sh test curl
+	PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 16 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
 
 clean: ## remove what was built
 	rm -rf bin dist

@@ -3,10 +3,8 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,30 +20,10 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 	"github.com/proa-project/proa/internal/diagnose/why"
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/test/whycorpus"
 )
 
-// whyCase is a case of testdata/why.yaml. One without Ask is healthy, and must have no finding.
-type whyCase struct {
-	Name            string                      // also its namespace
-	Before, Objects []unstructured.Unstructured // applied in two steps
-	Then            []string                    // kubectl commands that complete the fault
-	Ask             string                      // the arguments of `proa why`
-	Cause           string                      // a pattern for the first finding
-	Advice          string                      // a pattern for its remedy; "" if it must have none
-	Fix             []string                    // kubectl commands that follow the advice
-}
-
-func (c whyCase) expand(text string) string { return strings.ReplaceAll(text, "NAMESPACE", c.Name) }
-
-func (c whyCase) matches(f explain.Finding) bool {
-	text := fmt.Sprintln(f.Object, f.Subject, f.What, f.Because, f.Log)
-	return isProblem(f) && regexp.MustCompile("(?s)"+c.Cause).MatchString(text) &&
-		regexp.MustCompile(c.Advice).MatchString(f.Remedy) && (c.Advice != "" || f.Remedy == "")
-}
-
-func isProblem(f explain.Finding) bool {
-	return f.Severity == explain.Error || f.Severity == explain.Warning
-}
+type whyCase = whycorpus.Case
 
 // whyCorpus is a cluster with all cases.
 type whyCorpus struct {
@@ -59,11 +37,11 @@ func TestWhyReportsCause(t *testing.T) {
 	w.proa(w.cluster, "why", "No problems found in the cluster.")
 	w.load()
 	w.eventually("the first finding", func(c whyCase) ([]explain.Finding, bool) {
-		found := w.ask(c.Name, c.expand(c.Ask))
+		found := w.ask(c.Name, c.Expand(c.Ask))
 		if c.Ask == "" {
 			return found, len(found) == 0
 		}
-		return found, len(found) > 0 && c.matches(found[0])
+		return found, c.Explained(found)
 	})
 	w.checkSurvey()
 	w.checkArguments()
@@ -74,7 +52,7 @@ func TestWhyReportsCause(t *testing.T) {
 			return nil, true
 		}
 		found := w.ask(c.Name, c.Ask)
-		return found, !slices.ContainsFunc(found, isProblem)
+		return found, !slices.ContainsFunc(found, explain.Finding.IsProblem)
 	})
 }
 
@@ -86,11 +64,9 @@ func (w *whyCorpus) must(err error) {
 }
 
 func (w *whyCorpus) load() {
-	data, err := os.ReadFile("testdata/why.yaml")
+	cases, err := whycorpus.Load("testdata/why.yaml")
 	w.must(err)
-	var file struct{ Cases []whyCase }
-	w.must(yaml.Unmarshal(data, &file))
-	w.cases = file.Cases
+	w.cases = cases
 	config, err := w.cluster.Config()
 	w.must(err)
 	w.access, err = connect.FromConfig(config)
@@ -128,7 +104,7 @@ func (w *whyCorpus) applyAll(objects func(whyCase) []unstructured.Unstructured) 
 			o.SetNamespace(c.Name)
 			data, err := yaml.Marshal(o.Object)
 			w.must(err)
-			documents = append(documents, c.expand(string(data)))
+			documents = append(documents, c.Expand(string(data)))
 		}
 	}
 	w.apply(strings.Join(documents, "---\n"))
@@ -139,7 +115,7 @@ func (w *whyCorpus) run(commands func(whyCase) []string) {
 	for _, c := range w.cases {
 		for _, command := range commands(c) {
 			w.until(c.Name+": kubectl "+command, func() bool {
-				_, err := w.cluster.Kubectl(w.Context(), append(strings.Fields(c.expand(command)), "-n", c.Name)...)
+				_, err := w.cluster.Kubectl(w.Context(), append(strings.Fields(c.Expand(command)), "-n", c.Name)...)
 				return err == nil
 			})
 		}
@@ -150,10 +126,7 @@ func (w *whyCorpus) run(commands func(whyCase) []string) {
 func (w *whyCorpus) ask(namespace, args string) []explain.Finding {
 	answer, err := why.Ask(w.Context(), w.access, why.Query{Namespace: namespace, Args: strings.Fields(args)})
 	w.must(err)
-	if answer.Diagnosis != nil {
-		return answer.Diagnosis.Findings
-	}
-	return answer.Pods[0].Findings
+	return answer.Findings()
 }
 
 // eventually checks each case until it has passed once.

@@ -23,6 +23,9 @@ type Finding struct {
 	Affects  []Effect  `json:"affects,omitempty"` // affected objects, direct dependents first
 }
 
+// IsProblem reports whether the finding is an error or a warning.
+func (f Finding) IsProblem() bool { return f.Severity == Error || f.Severity == Warning }
+
 // Values of Finding.Reason that the diagnosis rules check for.
 const (
 	Crash         = "Crash"

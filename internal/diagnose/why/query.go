@@ -35,6 +35,14 @@ type Result struct {
 	Diagnosis *explain.Diagnosis
 }
 
+// Findings returns the findings of the diagnosis, or of the most recent pod.
+func (a Result) Findings() []explain.Finding {
+	if a.Diagnosis != nil {
+		return a.Diagnosis.Findings
+	}
+	return a.Pods[0].Findings
+}
+
 // MarshalJSON encodes the field that is set.
 func (a Result) MarshalJSON() ([]byte, error) {
 	if a.Diagnosis != nil {

@@ -1,5 +1,5 @@
 # Broken manifests after common troubleshooting questions, and healthy controls. The causes are model-labelled.
-# whyCase in why_test.go describes the fields. Each case has its own namespace, for which NAMESPACE stands.
+# whycorpus.Case describes the fields. Each case has its own namespace, for which NAMESPACE stands.
 shared:
 - &meta {name: app, labels: {app: shop}}
 - &idle {name: c, image: "busybox:1.28", command: [sh, -c, "trap exit TERM; sleep 3600 & wait"]}

@@ -1,0 +1,78 @@
+// Package whycorpus checks `proa why` against broken and healthy setups on a real cluster. `make why-test` runs the
+// setups in testdata, and test/e2e a quicker set in the same format.
+package whycorpus
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// Case is one setup. It is broken if it has a Cause, and healthy otherwise. In its objects, commands and patterns,
+// NAMESPACE stands for its name.
+type Case struct {
+	Name            string                      // also the namespace of objects that specify none
+	Alone           bool                        // it changes the node or the cluster, so no other case may run alongside it
+	Before, Objects []unstructured.Unstructured // applied in two steps
+	Chart           *Chart                      // installed after Objects
+	Then            []string                    // kubectl commands that complete the setup; each is retried until it succeeds
+	Ask             string                      // the arguments of `proa why`; "" examines the namespace
+	Cause           string                      // a pattern for the first finding
+	Note            bool                        // that finding is not a problem, and appears only if the object is named
+	Advice          string                      // a pattern for its remedy; "" if it must have none
+	Never           string                      // a pattern for wrong advice, which no finding may give at any time
+	Fix             []string                    // kubectl commands that follow the advice, after which no problem may remain
+}
+
+// Chart is a Helm chart that is part of a Go module, together with the program that it runs.
+type Chart struct {
+	Module  string   // PATH@VERSION; "" for the chart that `helm create` writes
+	Path    string   // of the chart in the module
+	Package string   // the main package in the module, which becomes the image NAMESPACE:1
+	Set     []string // arguments of --set
+}
+
+// Load reads the cases of a file. Its list "shared" holds YAML anchors.
+func Load(path string) ([]Case, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var file struct {
+		Shared []any
+		Cases  []Case
+	}
+	if err := yaml.Unmarshal(data, &file, yaml.DisallowUnknownFields); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return file.Cases, nil
+}
+
+// Expand replaces NAMESPACE in text.
+func (c Case) Expand(text string) string { return strings.ReplaceAll(text, "NAMESPACE", c.Name) }
+
+// Explained reports whether the first finding names the case's cause and gives its advice.
+func (c Case) Explained(found []explain.Finding) bool {
+	if len(found) == 0 {
+		return false
+	}
+	f := found[0]
+	return f.IsProblem() != c.Note && c.matches(c.Cause, fmt.Sprintln(f.Object, f.Subject, f.What, f.Because, f.Log)) &&
+		c.matches(c.Advice, f.Remedy) && (c.Advice != "" || f.Remedy == "")
+}
+
+// Misadvised reports whether any finding gives the advice that the case rules out.
+func (c Case) Misadvised(found []explain.Finding) bool {
+	return c.Never != "" && slices.ContainsFunc(found, func(f explain.Finding) bool { return c.matches(c.Never, f.Remedy) })
+}
+
+func (c Case) matches(pattern, text string) bool {
+	return regexp.MustCompile("(?s)" + c.Expand(pattern)).MatchString(text)
+}

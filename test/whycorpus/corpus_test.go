@@ -1,0 +1,136 @@
+package whycorpus
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/diagnose/why"
+)
+
+const (
+	patience = 2 * time.Minute // the timeout of every wait
+	interval = 3 * time.Second
+)
+
+// TestCorpus runs each case as the subtest FILE.NAME. Without PROA_WHY_CORPUS, it only parses the files.
+func TestCorpus(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.yaml")
+	must(t, err)
+	var l *lab
+	if os.Getenv("PROA_WHY_CORPUS") != "" {
+		l = newLab(t)
+	}
+	seen := map[string]bool{}
+	for _, file := range files {
+		cases, err := Load(file)
+		must(t, err)
+		for _, c := range cases {
+			if seen[c.Name] {
+				t.Fatalf("%s: the name %s is taken", file, c.Name)
+			}
+			if seen[c.Name] = true; l != nil {
+				t.Run(strings.TrimSuffix(filepath.Base(file), "yaml")+c.Name, func(t *testing.T) { trial{t, l, c}.check() })
+			}
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// trial is one run of a case.
+type trial struct {
+	*testing.T
+	*lab
+	c Case
+}
+
+func (t trial) check() {
+	if !t.c.Alone {
+		t.Parallel()
+	}
+	t.create()
+	if t.c.Cause == "" {
+		t.checkHealthy()
+		return
+	}
+	t.Log("\n" + render(t.await("the first finding names the cause", t.c.Explained)))
+	if len(t.c.Fix) > 0 {
+		t.kubectl(t.c.Fix)
+		t.await("following the advice helps", func(found []explain.Finding) bool { return !hasProblem(found) && !t.c.Explained(found) })
+	}
+}
+
+// checkHealthy watches a setup until every grace period of a finding has passed.
+func (t trial) checkHealthy() {
+	for end := time.Now().Add(3 * explain.Patience); time.Now().Before(end); time.Sleep(interval) {
+		found, err := t.ask()
+		if must(t.T, err); hasProblem(found) {
+			t.Fatal("a healthy setup raises a problem:\n" + render(found))
+		}
+	}
+	t.await("nothing is in progress", func(found []explain.Finding) bool { return len(found) == 0 })
+}
+
+func hasProblem(found []explain.Finding) bool {
+	return slices.ContainsFunc(found, explain.Finding.IsProblem)
+}
+
+// ask calls the command's implementation directly, to avoid starting thousands of processes.
+func (t trial) ask() ([]explain.Finding, error) {
+	result, err := why.Ask(t.Context(), t.access, why.Query{Namespace: t.c.Name, Args: strings.Fields(t.c.Expand(t.c.Ask))})
+	if err != nil {
+		return nil, err
+	}
+	if t.c.Misadvised(result.Findings()) {
+		t.Fatal("wrong advice:\n" + render(result.Findings()))
+	}
+	return result.Findings(), nil
+}
+
+// await returns the first findings that satisfy ok.
+func (t trial) await(what string, ok func([]explain.Finding) bool) (found []explain.Finding) {
+	t.retry(what, func() (err error) {
+		if found, err = t.ask(); err == nil && !ok(found) {
+			err = errors.New(render(found))
+		}
+		return err
+	})
+	return found
+}
+
+func (t trial) retry(what string, attempt func() error) {
+	deadline := time.Now().Add(patience)
+	for err := attempt(); err != nil; err = attempt() {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out: %s:\n%v", what, err)
+		}
+		time.Sleep(interval)
+	}
+}
+
+func (t trial) kubectl(commands []string) {
+	for _, command := range commands {
+		t.retry(fmt.Sprint("kubectl ", command), func() error {
+			_, err := t.cluster.Kubectl(t.Context(), append([]string{"-n", t.c.Name}, strings.Fields(t.c.Expand(command))...)...)
+			return err
+		})
+	}
+}
+
+func render(found []explain.Finding) string {
+	var text strings.Builder
+	(&explain.Diagnosis{Findings: found}).Write(&text, explain.Style{}, time.Now(), 5)
+	return text.String()
+}
