@@ -46,6 +46,7 @@ type Config struct {
 	ForeignPods bool
 	ResolvConf  string // file that names the upstream servers
 	Informers   informer.Factory
+	Observer    Observer // optional
 	Log         *slog.Logger
 }
 
@@ -76,6 +77,7 @@ type Server struct {
 	synced           []cache.DoneChecker
 	forward          *forwarder
 	sockets          []sockets // one per address
+	observer         Observer
 	log              *slog.Logger
 }
 
@@ -105,7 +107,7 @@ func New(c Config) (*Server, error) {
 		queries: semaphore.NewWeighted(maxQueries), lookups: semaphore.NewWeighted(maxLookups),
 		synced:  catalog.synced,
 		forward: newForwarder(&upstreams{path: c.ResolvConf, excluded: slices.Concat(c.ServiceIPs, c.Addrs)}),
-		log:     c.Log,
+		log:     c.Log, observer: c.Observer,
 	}
 	for _, a := range c.Addrs {
 		l, err := listen(a)
@@ -200,6 +202,7 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 			answer.Rcode = dns.RcodeServerFailure
 		}
 	}
+	observe(s.observer, w.RemoteAddr(), answer)
 	size := dns.MaxMsgSize
 	if _, isUDP := w.RemoteAddr().(*net.UDPAddr); isUDP {
 		size = dns.MinMsgSize
