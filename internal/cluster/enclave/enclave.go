@@ -13,6 +13,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/node/hostdirs"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
@@ -24,6 +25,10 @@ type Config struct {
 	Group     string         // enclaves of one group reach each other without NAT; "" = none
 	Avoid     []netip.Prefix // ranges to avoid when choosing the veth's subnet, in addition to the host's routes
 	HostPorts []uint16       // TCP ports of the host that its firewalls must open to the enclave
+	// Parent is the enclave in which the caller runs, if any. It takes the host's place, except for HostDialer and HostSocket.
+	Parent *Enclave
+	// KubeletDirs gives the enclave private kubelet directories even if the host lacks their mount points.
+	KubeletDirs bool
 }
 
 // Enclave is a handle to existing namespaces. It holds no resources, and works both on the host and inside the
@@ -38,6 +43,8 @@ type record struct {
 	Subnet    netip.Prefix `json:"subnet"`
 	Group     string       `json:"group"`
 	HostPorts []uint16     `json:"hostPorts,omitempty"`
+	Exposed   netip.Prefix `json:"exposed,omitzero"`
+	Outermost string       `json:"outermost,omitempty"` // the path of the host's network namespace, in a nested enclave
 }
 
 func recordPath(l layout.Layout) string { return filepath.Join(l.Run, "enclave.json") }
@@ -78,6 +85,14 @@ func Ensure(c Config) (*Enclave, error) {
 		e.record = record{}
 	}
 	e.Group, e.HostPorts = cmp.Or(c.Group, c.Layout.ID), c.HostPorts
+	if c.Parent != nil {
+		e.Outermost = c.Parent.pin(outermostNS)
+	}
+	if c.KubeletDirs {
+		if err := hostdirs.Reserve(c.Layout.Run); err != nil {
+			slog.Warn("Log collectors, CSI drivers and device plugins may not work", "err", err)
+		}
+	}
 	if err := e.createNamespaces(c.Hostname); err != nil {
 		return nil, fmt.Errorf("create namespaces: %w", err)
 	}
@@ -113,6 +128,7 @@ func Open(l layout.Layout) (*Enclave, error) {
 // Remove deletes an enclave's namespaces, veth link and firewall rules, even if only some exist. Processes that still
 // run in the namespaces lose their network.
 func Remove(l layout.Layout) error {
+	defer hostdirs.Release(l.Run)
 	e := &Enclave{layout: l}
 	// The record is saved before the host's network is changed. If it is missing, only the namespaces need removal.
 	if err := e.load(); errors.Is(err, fs.ErrNotExist) {

@@ -11,6 +11,6 @@ func (e *Enclave) HostSocket(domain, typ int) (fd int, err error) {
 	err = e.enter(func() (err error) {
 		fd, err = unix.Socket(domain, typ|unix.SOCK_CLOEXEC, protocol)
 		return err
-	}, hostNS)
+	}, outermostNS)
 	return fd, err
 }

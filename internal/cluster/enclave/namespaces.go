@@ -1,6 +1,7 @@
 package enclave
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,9 +22,17 @@ const (
 	mountNS = "mnt"
 )
 
+// outermostNS stands for hostNS of this enclave or, if it is nested, of its parent.
+const outermostNS = "outermost"
+
 func (e *Enclave) pins() string { return filepath.Join(e.layout.Run, "enclave") }
 
-func (e *Enclave) pin(name string) string { return filepath.Join(e.pins(), name) }
+func (e *Enclave) pin(name string) string {
+	if name == outermostNS {
+		return cmp.Or(e.Outermost, e.pin(hostNS))
+	}
+	return filepath.Join(e.pins(), name)
+}
 
 func isNamespace(path string) bool {
 	var stat unix.Statfs_t

@@ -40,8 +40,12 @@ func (e *Enclave) rules() *nft.Change {
 		change.PutChain(nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: *priority}, Rules: rules})
 	}
 	filter, mangle := nftables.ChainTypeFilter, nftables.ChainPriorityMangle
+	forged := nft.Rule{from, f.Saddr().NotIn(own)}
+	if e.Exposed.IsValid() {
+		forged = append(forged, f.Saddr().NotIn(e.Exposed))
+	}
 	chain("raw", filter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw,
-		nft.Rule{from, f.Saddr().NotIn(own), drop},
+		append(forged, drop),
 		nft.Rule{from, f.Daddr().In(f.Loopback), drop},
 		nft.Rule{f.Saddr().In(own), nft.NoReversePath(), drop})
 	chain("forward", filter, nftables.ChainHookForward, mangle,

@@ -23,7 +23,7 @@ const dialTimeout = 30 * time.Second
 // HostDialer returns a dialer that resolves and connects as the host does, including to its loopback addresses. It must
 // not be used for connections that pods control.
 func (e *Enclave) HostDialer() *net.Dialer {
-	d := &net.Dialer{Timeout: dialTimeout, Control: e.socketIn(hostNS)}
+	d := &net.Dialer{Timeout: dialTimeout, Control: e.socketIn(outermostNS)}
 	d.Resolver = &net.Resolver{PreferGo: true, Dial: d.DialContext}
 	return d
 }

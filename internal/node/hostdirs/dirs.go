@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -115,6 +116,9 @@ func (d Dirs) Remove() error {
 	}
 	if len(dirs) > 0 {
 		dirs = append(dirs, filepath.Join(d.Root, Kubelet))
+	}
+	if reserved(d.Lock) {
+		dirs = slices.DeleteFunc(dirs, func(dir string) bool { return filepath.Dir(dir) != filepath.Join(d.Root, Kubelet) })
 	}
 	for _, dir := range dirs {
 		err := unix.Rmdir(dir) // fails for non-empty directories and symlinks, which must be kept

@@ -60,6 +60,25 @@ func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err 
 	return c, ignored, nil
 }
 
+// Override sets fields of a configuration from a YAML or JSON map without apiVersion and kind. Unsupported fields are errors.
+func Override(c *kubelet.KubeletConfiguration, text string) error {
+	var fields map[string]any
+	if err := yaml.UnmarshalStrict([]byte(text), &fields); err != nil {
+		return errors.New("must be a map, such as {seccompDefault: false}")
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains(supportedFields, name) {
+			return fmt.Errorf("the field %.60q is not supported: remove it, or use one that the manual's page \"Node settings\" lists", name)
+		}
+	}
+	raw, err := yaml.YAMLToJSON([]byte(text))
+	if err != nil {
+		return err
+	}
+	strict, err := kjson.UnmarshalStrict(raw, c)
+	return errors.Join(err, errors.Join(strict...))
+}
+
 // isEmpty reports whether a value is the same as an unset field. Such values cause no warning, because
 // generated configuration files list every field.
 func isEmpty(value any) bool {

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/execute"
@@ -43,6 +44,7 @@ type Settings struct {
 	Shutdown []shutdown.Step
 	Policy   podlife.Policy
 	Limits   container.LimitPolicy
+	Mounts   nodespec.Mounts
 
 	Port          int32 // port of the node's HTTPS server; 0 = 10250, or a free port if that is in use
 	PodPIDs       int64 // limit of processes and threads in a pod; 0 = no limit

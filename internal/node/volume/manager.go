@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/record"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/expansion"
 	"github.com/proa-project/proa/internal/sys/beneath"
@@ -48,6 +49,8 @@ type Config struct {
 	Root string
 	// Storage is the provisioner's root directory for volumes of the built-in storage class.
 	Storage string
+	// Mounts redirects the paths of hostPath and local volumes.
+	Mounts nodespec.Mounts
 	// Client reads the API objects that volumes reference.
 	Client kubernetes.Interface
 	// Allocatable returns the node's allocatable resources, which are the default for unset limits. It may be nil.

@@ -129,6 +129,9 @@ func (m *Manager) newPodVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume)
 	if err != nil {
 		return nil, err
 	}
+	if v.persistent == nil || localpath.Directory(v.persistent, m.cfg.Storage) == "" {
+		v.redirect(m.cfg.Mounts)
+	}
 	v.dir = filepath.Join(m.podDir(pod.UID), volumesDir, v.kind.plugin(), v.name)
 	return v, nil
 }
