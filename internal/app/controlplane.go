@@ -10,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership/election"
@@ -63,7 +64,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		EncryptionFile:     encryption,
 		AuthenticationFile: config.FileOrDefault(s.config.Authentication, s.layout.Authentication()),
 		Authentication:     authn.Hooks{Resolve: s.controlPlane.users.get().Resolve, Authenticated: s.controlPlane.oldKeyUses.Record},
-		DisabledAdmission:  s.disabledAdmission(),
+		Admission:          admit.Options{Disable: s.disabledAdmission()},
 		Replica:            s.replica(),
 		Flags:              s.config.Flags,
 		Logger:             s.log,

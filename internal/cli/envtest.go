@@ -94,6 +94,8 @@ func newEnvtestAPIServer(run func(context.Context, config.APIServer) error) *cob
 	f.StringSliceVar(&keys, "service-account-key-file", nil, "ignored: tokens are verified with the signing key")
 	f.StringSliceVar(&ranges, "service-cluster-ip-range", nil, "Service CIDRs")
 	f.StringSliceVar(&modes, "authorization-mode", []string{"RBAC"}, "RBAC or Node; both are always enabled")
+	f.StringVar(&c.AdmissionFile, "admission-control-config-file", "", "path to an AdmissionConfiguration file")
+	f.StringSliceVar(&c.EnabledAdmission, "enable-admission-plugins", nil, "admission plugins to enable in addition to the default ones")
 	f.StringSliceVar(&c.DisabledAdmission, "disable-admission-plugins", nil, "admission plugins to disable")
 	f.Bool("allow-privileged", true, "ignored: privileged pods are always allowed")
 	return cmd

@@ -19,5 +19,7 @@ type APIServer struct {
 	ServiceAccountIssuer string
 	SigningKeyFile       string // key that signs service account tokens
 	ServiceCIDRs         []netip.Prefix
+	AdmissionFile        string
+	EnabledAdmission     []string
 	DisabledAdmission    []string
 }

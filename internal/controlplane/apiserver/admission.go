@@ -2,16 +2,13 @@ package apiserver
 
 import (
 	"context"
+	"fmt"
 	"io"
-	"slices"
+	"maps"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
-	nodev1 "k8s.io/api/node/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	schedulingv1 "k8s.io/api/scheduling/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -26,78 +23,30 @@ import (
 	"github.com/proa-project/proa/internal/kube/quota"
 )
 
-// admission returns the admission chain for all writes, in upstream's order: the built-in plugins, then user-defined CEL
-// policies and webhooks, and ResourceQuota last.
+// admission returns the admission chain for all writes: the mandatory plugins, then the selected ones in upstream's order.
 func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error) {
-	namespaces, err := s.namespaceLifecycle()
+	settings, err := admit.Load(s.config.Admission)
 	if err != nil {
 		return nil, err
 	}
-	limits := func(ctx context.Context, namespace string) ([]*corev1.LimitRange, error) {
-		return list[*corev1.LimitRange](ctx, s, "limitranges", namespace)
-	}
-	accounts := func(ctx context.Context, namespace, name string) (*corev1.ServiceAccount, error) {
-		return s.lookup.ServiceAccount(ctx, namespace, name)
-	}
-	priorities := func(ctx context.Context) ([]*schedulingv1.PriorityClass, error) {
-		return list[*schedulingv1.PriorityClass](ctx, s, "priorityclasses.scheduling.k8s.io", "")
-	}
-	latestNamespace := func(ctx context.Context, name string) (*corev1.Namespace, error) {
-		return objects.GetLatest[*corev1.Namespace](ctx, s.stores["namespaces"], "", name) // bypass the cache: the namespace may have just been labeled
-	}
-	security, err := admit.NewPodSecurity(getter[*corev1.Namespace](s, "namespaces"),
-		func(ctx context.Context, namespace string) ([]*corev1.Pod, error) {
-			return list[*corev1.Pod](ctx, s, "pods", namespace)
-		})
+	created, err := s.policyPlugins(a, settings)
 	if err != nil {
 		return nil, err
 	}
-	policies, err := s.policyPlugins(a)
-	if err != nil {
-		return nil, err
+	maps.Copy(created, s.simplePlugins(a, settings))
+	chain := s.mandatoryPlugins(a)
+	for _, name := range settings.Plugins {
+		if parts, ok := created[name]; ok {
+			chain = append(chain, parts...)
+			continue
+		}
+		plugin, err := s.newPlugin(name, settings)
+		if err != nil {
+			return nil, fmt.Errorf("admission plugin %s: %w", name, err)
+		}
+		chain = append(chain, plugin)
 	}
-	quotas, err := s.quotaPlugin()
-	if err != nil {
-		return nil, err
-	}
-	chain := append(append([]admission.Interface{
-		namespaces,
-		admit.PodLimitRanger(limits),
-		admit.ClaimLimitRanger(limits),
-		admit.ServiceAccount(accounts),
-		admit.ServiceAccountToken(admit.TokenSecrets{Account: accounts, Sign: s.issuer.Legacy, CA: s.rootCA}),
-		admit.NewNodeRestriction(s.nodeObjects(a)),
-		admit.TaintNewNodes(),
-		security,
-		admit.Priority(getter[*schedulingv1.PriorityClass](s, "priorityclasses.scheduling.k8s.io"), priorities),
-		admit.SingleDefaultPriorityClass(priorities),
-		admit.ProtectSystemPriorityClasses(),
-		admit.DefaultTolerationSeconds(),
-		admit.ClaimResize(getter[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io")),
-		admit.ProtectClaimsInUse(),
-		admit.ProtectVolumesInUse(),
-		admit.ProtectVolumeAttributesClassesInUse(),
-		admit.DeclaredFeatures(getter[*corev1.Node](s, "nodes"), newEffectiveVersion().BinaryVersion()),
-		admit.PodResize(getter[*corev1.Node](s, "nodes")),
-		admit.NewPodTopologyLabels(s.informedNode()),
-		admit.RuntimeClass(getter[*nodev1.RuntimeClass](s, "runtimeclasses.node.k8s.io")),
-		admit.ClaimAdminAccess(latestNamespace),
-		admit.ClaimTemplateAdminAccess(latestNamespace),
-		admit.AllocationAdminAccess(latestNamespace),
-		admit.ClaimStatus(a),
-		admit.PolicyParams{Authorizer: a, Policy: s.storedPolicy, Resource: s.resourceOfKind},
-		admit.PodCertificateSigning(a),
-		admit.CertificateApproval(a),
-		admit.CertificateSigning(a),
-		admit.ClusterTrustBundleAttest(a),
-		admit.CertificateSubjectRestriction(),
-		admit.DefaultIngressClass(lister[*networkingv1.IngressClass](s, "ingressclasses.networking.k8s.io")),
-		admit.DefaultStorageClass(lister[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io")),
-	}, policies...), quotas)
-	return withReinvocation(admission.NewChainHandler(slices.DeleteFunc(chain, func(p admission.Interface) bool {
-		named, ok := p.(interface{ PluginName() string })
-		return ok && slices.Contains(s.config.DisabledAdmission, named.PluginName())
-	})...))
+	return withReinvocation(admission.NewChainHandler(chain...))
 }
 
 // withReinvocation wraps the admission chain so that mutating plugins run again after a webhook or policy changes the
@@ -128,8 +77,8 @@ func (s *Server) informedNode() func(context.Context, string) (*corev1.Node, err
 
 // quotaPlugin returns the ResourceQuota plugin. It is the last of the chain, so that a request that another plugin
 // rejects is not counted.
-func (s *Server) quotaPlugin() (admission.Interface, error) {
-	plugin, counts, err := admit.ResourceQuota(time.Now, quota.ResourceClaims{
+func (s *Server) quotaPlugin(c *admit.Settings) (admission.Interface, error) {
+	plugin, counts, err := admit.ResourceQuota(c.Quota, time.Now, quota.ResourceClaims{
 		Classes: func() ([]*resourceapi.DeviceClass, error) {
 			return list[*resourceapi.DeviceClass](context.Background(), s, "deviceclasses.resource.k8s.io", "")
 		},

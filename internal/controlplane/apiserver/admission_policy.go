@@ -3,11 +3,13 @@ package apiserver
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/admission"
@@ -25,6 +27,7 @@ import (
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
@@ -39,9 +42,8 @@ var reviewResources = []schema.GroupResource{
 	authorizationv1.Resource("subjectaccessreviews"),
 }
 
-// policyPlugins returns the k8s.io/apiserver plugins for user-defined admission: CEL policies and webhooks, mutating
-// before validating.
-func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, error) {
+// policyPlugins returns the k8s.io/apiserver plugins for user-defined admission: CEL policies and webhooks, by name.
+func (s *Server) policyPlugins(a authorizer.Authorizer, c *admit.Settings) (map[string][]admission.Interface, error) {
 	config := rest.CopyConfig(s.LoopbackConfig())
 	config.ContentType, config.AcceptContentTypes = "application/json", "application/json"
 	client, err := dynamic.NewForConfig(config)
@@ -53,17 +55,18 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 	hooks := webhookinit.NewPluginInitializer(
 		s.webhookClients, s.services())
 
-	var out []admission.Interface
+	out := map[string][]admission.Interface{}
 	for _, p := range []struct {
+		name     string
 		resource string // the resource whose objects configure the plugin
-		create   func() (admission.Interface, error)
+		create   func(config io.Reader) (admission.Interface, error)
 	}{
-		{"mutatingadmissionpolicies", func() (admission.Interface, error) { return policymutating.NewPlugin(nil) }},
-		{"mutatingwebhookconfigurations", func() (admission.Interface, error) { return mutating.NewMutatingWebhook(nil) }},
-		{"validatingadmissionpolicies", func() (admission.Interface, error) { return policyvalidating.NewPlugin(nil) }},
-		{"validatingwebhookconfigurations", func() (admission.Interface, error) { return validating.NewValidatingAdmissionWebhook(nil) }},
+		{"MutatingAdmissionPolicy", "mutatingadmissionpolicies", func(r io.Reader) (admission.Interface, error) { return policymutating.NewPlugin(r) }},
+		{"MutatingAdmissionWebhook", "mutatingwebhookconfigurations", func(r io.Reader) (admission.Interface, error) { return mutating.NewMutatingWebhook(r) }},
+		{"ValidatingAdmissionPolicy", "validatingadmissionpolicies", func(r io.Reader) (admission.Interface, error) { return policyvalidating.NewPlugin(r) }},
+		{"ValidatingAdmissionWebhook", "validatingwebhookconfigurations", func(r io.Reader) (admission.Interface, error) { return validating.NewValidatingAdmissionWebhook(r) }},
 	} {
-		plugin, err := p.create()
+		plugin, err := p.create(c.Reader(p.name))
 		if err != nil {
 			return nil, err
 		}
@@ -75,7 +78,7 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 				return nil, fmt.Errorf("admission plugin %T: %w", plugin, err)
 			}
 		}
-		out = append(out, skipWithout(s.informer(admissionregistrationv1.SchemeGroupVersion.WithResource(p.resource)), plugin))
+		out[p.name] = []admission.Interface{skipWithout(s.informer(admissionregistrationv1.SchemeGroupVersion.WithResource(p.resource)), plugin)}
 	}
 	return out, nil
 }
@@ -84,19 +87,24 @@ func (s *Server) storedPolicy(ctx context.Context, resource schema.GroupResource
 	return objects.GetLatest[runtime.Object](ctx, s.stores[resource.String()], "", name)
 }
 
-// resourceOfKind returns the resource name for a kind. It queries discovery on every call, because the s.mapper cache misses
-// custom resources that were defined after the cache was filled.
 func (s *Server) resourceOfKind(kind schema.GroupVersionKind) (string, error) {
+	r, err := s.discoverKind(kind)
+	return r.Name, err
+}
+
+// discoverKind returns the resource for a kind. It queries discovery on every call, because the s.mapper cache misses
+// custom resources that were defined after the cache was filled.
+func (s *Server) discoverKind(kind schema.GroupVersionKind) (metav1.APIResource, error) {
 	served, err := s.client.Discovery().ServerResourcesForGroupVersion(kind.GroupVersion().String())
 	if err != nil {
-		return "", err
+		return metav1.APIResource{}, err
 	}
 	for _, r := range served.APIResources {
 		if r.Kind == kind.Kind && !strings.Contains(r.Name, "/") {
-			return r.Name, nil
+			return r, nil
 		}
 	}
-	return "", fmt.Errorf("%s is not served", kind)
+	return metav1.APIResource{}, fmt.Errorf("%s is not served", kind)
 }
 
 // skipWithout wraps a webhook or policy plugin so that it is skipped while no webhooks or policies are configured, that

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/server/flagz"
 
+	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
@@ -68,8 +69,7 @@ type Config struct {
 	AuthenticationFile string
 	Authentication     authn.Hooks
 
-	// DisabledAdmission names admission plugins to leave out, like "ServiceAccount".
-	DisabledAdmission []string
+	Admission admit.Options
 
 	// Resources lists the stored resources that are served; nil means all of them.
 	Resources []resource.Resource

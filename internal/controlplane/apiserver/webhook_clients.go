@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"net"
+	"net/url"
 
 	"k8s.io/apiserver/pkg/util/webhook"
 	"k8s.io/client-go/rest"
@@ -18,10 +19,19 @@ func (s *Server) webhookClients(delegate webhook.AuthenticationInfoResolver) web
 		ClientConfigForServiceFunc: resolver.ClientConfigForService,
 		ClientConfigForFunc: func(hostPort string) (*rest.Config, error) {
 			config, err := resolver.ClientConfigFor(hostPort)
-			if host, _, _ := net.SplitHostPort(hostPort); err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback()) {
+			if host, _, _ := net.SplitHostPort(hostPort); err == nil && isLoopbackHost(host) {
 				config.Dial = s.config.LoopbackDialer.DialContext
 			}
 			return config, err
 		},
 	}
 }
+
+// reachLoopback makes a client use Config.LoopbackDialer if its URL has a loopback address.
+func (s *Server) reachLoopback(config *rest.Config) {
+	if u, err := url.Parse(config.Host); err == nil && s.config.LoopbackDialer != nil && isLoopbackHost(u.Hostname()) {
+		config.Dial = s.config.LoopbackDialer.DialContext
+	}
+}
+
+func isLoopbackHost(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }

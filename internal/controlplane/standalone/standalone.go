@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/sys/logging"
 	"github.com/proa-project/proa/internal/sys/trust"
@@ -81,7 +82,8 @@ func RunAPIServer(ctx context.Context, c config.APIServer) error {
 // apiServerConfig builds the API server's configuration, loading the certificate and key files given by the flags.
 func apiServerConfig(c config.APIServer) (config apiserver.Config, err error) {
 	config = apiserver.Config{
-		ServiceAccountIssuer: c.ServiceAccountIssuer, ServiceCIDRs: c.ServiceCIDRs, DisabledAdmission: c.DisabledAdmission, Logger: slog.Default(),
+		ServiceAccountIssuer: c.ServiceAccountIssuer, ServiceCIDRs: c.ServiceCIDRs, Logger: slog.Default(),
+		Admission: admit.Options{Enable: c.EnabledAdmission, Disable: c.DisabledAdmission, ConfigFile: c.AdmissionFile},
 	}
 	for _, file := range []struct {
 		to   *[]byte

@@ -39,7 +39,7 @@ func TestSchedulerPlugins(t *testing.T) {
 }
 
 func TestAdmissionPlugins(t *testing.T) {
-	check(t, "admission-plugins.txt", sets.New(options.AllOrderedPlugins...).Difference(options.DefaultOffAdmissionPlugins()).UnsortedList())
+	check(t, "admission-plugins.txt", options.AllOrderedPlugins)
 }
 
 func TestFeatureGates(t *testing.T) {

@@ -23,7 +23,7 @@ type TokenSecrets struct {
 // in-process token controller updates the Secret. If it did so for every client, a user who may create but not read
 // Secrets would see the token in the response.
 func ServiceAccountToken(t TokenSecrets) admission.Interface {
-	return Plugin[*corev1.Secret]{Name: "ServiceAccountToken", Resource: schema.GroupResource{Resource: "secrets"}, Operations: onUpdate, Mutate: t.fill}
+	return Plugin[*corev1.Secret]{Resource: schema.GroupResource{Resource: "secrets"}, Operations: onUpdate, Mutate: t.fill}
 }
 
 func (t TokenSecrets) fill(ctx context.Context, r Request[*corev1.Secret]) error {

@@ -20,7 +20,7 @@ type namespaceGetter = func(ctx context.Context, name string) (*corev1.Namespace
 
 // ClaimAdminAccess rejects ResourceClaims with admin access in namespaces without the admin-access label.
 func ClaimAdminAccess(namespace namespaceGetter) admission.Interface {
-	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaims"), Operations: onCreate,
+	return Plugin[*resourceapi.ResourceClaim]{Resource: resourceapi.Resource("resourceclaims"), Operations: onCreate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {
 			return checkAdminAccess(ctx, r, r.Object.Spec.Devices.Requests, namespace)
 		}}
@@ -29,7 +29,7 @@ func ClaimAdminAccess(namespace namespaceGetter) admission.Interface {
 // ClaimTemplateAdminAccess rejects ResourceClaimTemplates with admin access in namespaces without the admin-access
 // label.
 func ClaimTemplateAdminAccess(namespace namespaceGetter) admission.Interface {
-	return Plugin[*resourceapi.ResourceClaimTemplate]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaimtemplates"), Operations: onCreate,
+	return Plugin[*resourceapi.ResourceClaimTemplate]{Resource: resourceapi.Resource("resourceclaimtemplates"), Operations: onCreate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaimTemplate]) error {
 			return checkAdminAccess(ctx, r, r.Object.Spec.Spec.Devices.Requests, namespace)
 		}}
@@ -38,7 +38,7 @@ func ClaimTemplateAdminAccess(namespace namespaceGetter) admission.Interface {
 // AllocationAdminAccess rejects device allocations with admin access in namespaces without the admin-access label. An
 // existing allocation is immutable, so it is not checked again.
 func AllocationAdminAccess(namespace namespaceGetter) admission.Interface {
-	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
+	return Plugin[*resourceapi.ResourceClaim]{Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {
 			i := firstAdminResult(r.Object)
 			if i < 0 || firstAdminResult(r.Old) >= 0 {

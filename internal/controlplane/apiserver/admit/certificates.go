@@ -31,7 +31,7 @@ var (
 // CertificateApproval requires that a user who approves or denies a CertificateSigningRequest has the "approve" permission on
 // its signer.
 func CertificateApproval(a authorizer.UnconditionalAuthorizer) admission.Interface {
-	return subresource("CertificateApproval", "approval", func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
+	return subresource("approval", func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
 		if isAuthorizedForSigner(ctx, a, r.GetUserInfo(), "approve", r.Old.Spec.SignerName) {
 			return nil
 		}
@@ -41,7 +41,7 @@ func CertificateApproval(a authorizer.UnconditionalAuthorizer) admission.Interfa
 
 // CertificateSigning requires that a user who issues a certificate has the "sign" permission on its signer.
 func CertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interface {
-	return subresource("CertificateSigning", "status", func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
+	return subresource("status", func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
 		same := slices.Equal(r.Old.Status.Certificate, r.Object.Status.Certificate) && equality.Semantic.DeepEqual(r.Old.Status.Conditions, r.Object.Status.Conditions)
 		if same || isAuthorizedForSigner(ctx, a, r.GetUserInfo(), "sign", r.Old.Spec.SignerName) {
 			return nil
@@ -53,7 +53,7 @@ func CertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interfac
 // PodCertificateSigning requires that a user who changes a PodCertificateRequest's status has the "sign" permission on its
 // signer.
 func PodCertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interface {
-	return Plugin[*certificatesv1.PodCertificateRequest]{Name: "PodCertificateSigning", Resource: certificatesv1.Resource("podcertificaterequests"),
+	return Plugin[*certificatesv1.PodCertificateRequest]{Resource: certificatesv1.Resource("podcertificaterequests"),
 		Subresources: []string{"status"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*certificatesv1.PodCertificateRequest]) error {
 			signer := r.Old.Spec.SignerName
@@ -66,8 +66,8 @@ func PodCertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Inter
 
 // subresource returns a plugin for updates of one subresource of
 // CertificateSigningRequests.
-func subresource(plugin, name string, check func(context.Context, Request[*certificatesv1.CertificateSigningRequest]) error) admission.Interface {
-	return Plugin[*certificatesv1.CertificateSigningRequest]{Name: plugin, Resource: signingRequests, Subresources: []string{name}, Operations: onUpdate,
+func subresource(name string, check func(context.Context, Request[*certificatesv1.CertificateSigningRequest]) error) admission.Interface {
+	return Plugin[*certificatesv1.CertificateSigningRequest]{Resource: signingRequests, Subresources: []string{name}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
 			if r.GetSubresource() != name || r.Old == nil || r.Object == nil {
 				return nil
@@ -78,7 +78,7 @@ func subresource(plugin, name string, check func(context.Context, Request[*certi
 
 // CertificateSubjectRestriction rejects requests for client certificates of the group system:masters.
 func CertificateSubjectRestriction() admission.Interface {
-	return Plugin[*certificatesv1.CertificateSigningRequest]{Name: "CertificateSubjectRestriction", Resource: signingRequests, Operations: onCreate,
+	return Plugin[*certificatesv1.CertificateSigningRequest]{Resource: signingRequests, Operations: onCreate,
 		Check: func(_ context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
 			if r.Object.Spec.SignerName != certificatesv1.KubeAPIServerClientSignerName {
 				return nil
@@ -99,7 +99,7 @@ func CertificateSubjectRestriction() admission.Interface {
 
 // ClusterTrustBundleAttest requires that a user who writes a ClusterTrustBundle has the "attest" permission on its signer.
 func ClusterTrustBundleAttest(a authorizer.UnconditionalAuthorizer) admission.Interface {
-	return Plugin[*certificatesv1.ClusterTrustBundle]{Name: "ClusterTrustBundleAttest", Resource: trustBundles, Operations: onWrite,
+	return Plugin[*certificatesv1.ClusterTrustBundle]{Resource: trustBundles, Operations: onWrite,
 		Check: func(ctx context.Context, r Request[*certificatesv1.ClusterTrustBundle]) error {
 			name := r.Object.Spec.SignerName
 			if name == "" || r.GetOperation() == admission.Update && r.Old != nil && isMetadataOnly(r.Object, r.Old) {

@@ -23,7 +23,7 @@ import (
 // ClaimStatus requires additional permissions for ResourceClaim status updates: resourceclaims/binding to allocate or
 // reserve a claim, and resourceclaims/driver, with the driver's name, to report device status.
 func ClaimStatus(a authorizer.UnconditionalAuthorizer) admission.Interface {
-	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAStatusAuthorization", Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
+	return Plugin[*resourceapi.ResourceClaim]{Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {
 			if r.GetSubresource() != "status" || r.Old == nil || r.Object == nil {
 				return nil

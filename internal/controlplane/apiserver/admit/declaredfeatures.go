@@ -18,7 +18,7 @@ func DeclaredFeatures(getNode func(context.Context, string) (*corev1.Node, error
 	info := func(p *corev1.Pod) *nodedeclaredfeatures.PodInfo {
 		return &nodedeclaredfeatures.PodInfo{Spec: &p.Spec, Status: &p.Status}
 	}
-	return Plugin[*corev1.Pod]{Name: "NodeDeclaredFeatureValidator", Resource: pods, Subresources: []string{"resize"}, Operations: onUpdate,
+	return Plugin[*corev1.Pod]{Resource: pods, Subresources: []string{"resize"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*corev1.Pod]) error {
 			if r.Object.Spec.NodeName == "" || r.Object.Generation == r.Old.Generation {
 				return nil

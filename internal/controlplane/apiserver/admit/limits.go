@@ -40,7 +40,7 @@ func PodLimitRanger(list LimitRanges) admission.Interface {
 		}
 		return nil
 	}
-	return Plugin[*corev1.Pod]{Name: "LimitRanger", Resource: pods, Subresources: []string{"resize"}, Operations: onWrite,
+	return Plugin[*corev1.Pod]{Resource: pods, Subresources: []string{"resize"}, Operations: onWrite,
 		Mutate: func(ctx context.Context, r Request[*corev1.Pod]) error {
 			return each(ctx, r, func(l *corev1.LimitRange) error { defaultResources(r.Object, l); return nil })
 		},
@@ -52,7 +52,7 @@ func PodLimitRanger(list LimitRanges) admission.Interface {
 
 // ClaimLimitRanger rejects PersistentVolumeClaims that exceed the LimitRanges of their namespace.
 func ClaimLimitRanger(list LimitRanges) admission.Interface {
-	return Plugin[*corev1.PersistentVolumeClaim]{Name: "LimitRanger", Resource: claims, Operations: onWrite,
+	return Plugin[*corev1.PersistentVolumeClaim]{Resource: claims, Operations: onWrite,
 		Check: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
 			if r.Old != nil && r.Old.DeletionTimestamp != nil {
 				return nil

@@ -14,7 +14,6 @@ import (
 
 // Plugin is an admission plugin for one kind. Mutate and Check may be nil.
 type Plugin[T runtime.Object] struct {
-	Name         string
 	Resource     schema.GroupResource
 	Subresources []string // subresources to handle in addition to the main resource
 	Operations   []admission.Operation
@@ -34,9 +33,6 @@ var (
 	_ admission.ValidationInterface = Plugin[runtime.Object]{}
 )
 
-// PluginName returns the plugin's name, as in kube-apiserver's flags.
-func (p Plugin[T]) PluginName() string { return p.Name }
-
 func (p Plugin[T]) Handles(o admission.Operation) bool { return slices.Contains(p.Operations, o) }
 
 func (p Plugin[T]) Admit(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
@@ -48,14 +44,18 @@ func (p Plugin[T]) Validate(ctx context.Context, a admission.Attributes, _ admis
 }
 
 func (p Plugin[T]) call(ctx context.Context, a admission.Attributes, f func(context.Context, Request[T]) error) error {
-	if f == nil || a.GetResource().GroupResource() != p.Resource ||
-		a.GetSubresource() != "" && !slices.Contains(p.Subresources, a.GetSubresource()) {
+	if f == nil || !p.appliesTo(a) {
 		return nil
 	}
 	r := Request[T]{Attributes: a}
 	r.Object, _ = a.GetObject().(T)
 	r.Old, _ = a.GetOldObject().(T)
 	return f(ctx, r)
+}
+
+func (p Plugin[T]) appliesTo(a admission.Attributes) bool {
+	return p.Resource == everyResource ||
+		a.GetResource().GroupResource() == p.Resource && (a.GetSubresource() == "" || slices.Contains(p.Subresources, a.GetSubresource()))
 }
 
 // isAllowed reports whether the authorizer allows a request for a resource.
@@ -79,6 +79,8 @@ var (
 	pods   = schema.GroupResource{Resource: "pods"}
 	nodes  = schema.GroupResource{Resource: "nodes"}
 	claims = schema.GroupResource{Resource: "persistentvolumeclaims"}
+
+	everyResource = schema.GroupResource{Group: "*", Resource: "*"} // includes all subresources
 
 	onCreate = []admission.Operation{admission.Create}
 	onWrite  = []admission.Operation{admission.Create, admission.Update}

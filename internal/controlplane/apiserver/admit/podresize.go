@@ -22,7 +22,7 @@ const (
 // PodResize rejects resizes that exceed the capacity of the pod's node. A resize that would fit after other pods
 // terminate is accepted, and the node defers it.
 func PodResize(node func(context.Context, string) (*corev1.Node, error)) admission.Interface {
-	return Plugin[*corev1.Pod]{Name: "PodResizeValidator", Resource: pods, Subresources: []string{"resize"},
+	return Plugin[*corev1.Pod]{Resource: pods, Subresources: []string{"resize"},
 		Operations: []admission.Operation{admission.Update},
 		Check: func(ctx context.Context, r Request[*corev1.Pod]) error {
 			if r.GetSubresource() != "resize" || r.Object.Spec.NodeName == "" || r.Object.Generation == r.Old.Generation {

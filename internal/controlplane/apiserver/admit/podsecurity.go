@@ -39,17 +39,14 @@ func (f PodLister) ListPods(ctx context.Context, namespace string) ([]*corev1.Po
 }
 
 // NewPodSecurity returns the PodSecurity admission plugin. A namespace without pod-security labels gets the
-// "privileged" level of the latest Pod Security Standards.
-func NewPodSecurity(namespaces NamespaceGetter, pods PodLister) (PodSecurity, error) {
+// configuration's defaults.
+func NewPodSecurity(config *podsecurityconfig.PodSecurityConfiguration, namespaces NamespaceGetter, pods PodLister) (PodSecurity, error) {
 	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
 	if err != nil {
 		return PodSecurity{}, err
 	}
-	privileged, latest := string(podsecurityapi.LevelPrivileged), podsecurityapi.VersionLatest
 	d := &podsecurity.Admission{
-		Configuration: &podsecurityconfig.PodSecurityConfiguration{Defaults: podsecurityconfig.PodSecurityDefaults{
-			Enforce: privileged, EnforceVersion: latest, Audit: privileged, AuditVersion: latest, Warn: privileged, WarnVersion: latest,
-		}},
+		Configuration:    config,
 		Evaluator:        evaluator,
 		Metrics:          metrics.NewPrometheusRecorder(podsecurityapi.GetAPIVersion()),
 		PodSpecExtractor: podsecurity.DefaultPodSpecExtractor{},

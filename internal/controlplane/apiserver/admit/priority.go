@@ -20,7 +20,7 @@ type PriorityClasses func(ctx context.Context) ([]*schedulingv1.PriorityClass, e
 
 // Priority sets a pod's priority from its PriorityClass.
 func Priority(get func(ctx context.Context, name string) (*schedulingv1.PriorityClass, error), list PriorityClasses) admission.Interface {
-	return Plugin[*corev1.Pod]{Name: "Priority", Resource: pods, Operations: onWrite, Mutate: func(ctx context.Context, r Request[*corev1.Pod]) error {
+	return Plugin[*corev1.Pod]{Resource: pods, Operations: onWrite, Mutate: func(ctx context.Context, r Request[*corev1.Pod]) error {
 		s := &r.Object.Spec
 		if r.GetOperation() == admission.Update {
 			if s.Priority == nil && r.Old != nil {
@@ -88,7 +88,7 @@ func defaultClass(classes []*schedulingv1.PriorityClass) (d *schedulingv1.Priori
 // SingleDefaultPriorityClass rejects a second default PriorityClass.
 func SingleDefaultPriorityClass(list PriorityClasses) admission.Interface {
 	return Plugin[*schedulingv1.PriorityClass]{
-		Name: "Priority", Resource: priorityClasses, Operations: onWrite,
+		Resource: priorityClasses, Operations: onWrite,
 		Check: func(ctx context.Context, r Request[*schedulingv1.PriorityClass]) error {
 			if !r.Object.GlobalDefault {
 				return nil
@@ -107,7 +107,7 @@ func SingleDefaultPriorityClass(list PriorityClasses) admission.Interface {
 
 // ProtectSystemPriorityClasses rejects deletion of the system PriorityClasses, whose names have a reserved prefix.
 func ProtectSystemPriorityClasses() admission.Interface {
-	return Plugin[*schedulingv1.PriorityClass]{Name: "Priority", Resource: priorityClasses, Operations: []admission.Operation{admission.Delete},
+	return Plugin[*schedulingv1.PriorityClass]{Resource: priorityClasses, Operations: []admission.Operation{admission.Delete},
 		Check: func(_ context.Context, r Request[*schedulingv1.PriorityClass]) error {
 			if strings.HasPrefix(r.GetName(), "system-") {
 				return admission.NewForbidden(r, errors.New("this is a system priority class and cannot be deleted"))

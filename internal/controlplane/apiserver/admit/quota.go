@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/admission/plugin/resourcequota"
+	quotaconfig "k8s.io/apiserver/pkg/admission/plugin/resourcequota/apis/resourcequota"
 	library "k8s.io/apiserver/pkg/quota/v1"
 	"k8s.io/apiserver/pkg/quota/v1/generic"
 
@@ -25,8 +26,8 @@ const quotaWorkers = 5
 
 // ResourceQuota returns the k8s.io/apiserver quota plugin and the configuration with each kind's usage evaluator. The
 // caller sets the plugin's dependencies.
-func ResourceQuota(now func() time.Time, devices quota.ResourceClaims) (*resourcequota.QuotaAdmission, library.Configuration, error) {
-	plugin, err := resourcequota.NewResourceQuota(nil, quotaWorkers)
+func ResourceQuota(config *quotaconfig.Configuration, now func() time.Time, devices quota.ResourceClaims) (*resourcequota.QuotaAdmission, library.Configuration, error) {
+	plugin, err := resourcequota.NewResourceQuota(config, quotaWorkers)
 	if err != nil {
 		return nil, nil, err
 	}

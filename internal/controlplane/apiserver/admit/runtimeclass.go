@@ -28,7 +28,7 @@ func RuntimeClass(get func(ctx context.Context, name string) (*nodev1.RuntimeCla
 		}
 		return c, err
 	}
-	return Plugin[*corev1.Pod]{Name: "RuntimeClass", Resource: pods, Operations: onCreate,
+	return Plugin[*corev1.Pod]{Resource: pods, Operations: onCreate,
 		Mutate: func(ctx context.Context, r Request[*corev1.Pod]) error {
 			c, err := class(ctx, r)
 			if err != nil || c == nil {

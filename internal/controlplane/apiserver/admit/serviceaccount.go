@@ -22,7 +22,7 @@ import (
 // volume with an API token.
 func ServiceAccount(get func(ctx context.Context, namespace, name string) (*corev1.ServiceAccount, error)) admission.Interface {
 	s := serviceAccounts{get}
-	return Plugin[*corev1.Pod]{Name: "ServiceAccount", Resource: pods, Subresources: []string{"ephemeralcontainers"}, Operations: onWrite, Mutate: s.mutate, Check: s.check}
+	return Plugin[*corev1.Pod]{Resource: pods, Subresources: []string{"ephemeralcontainers"}, Operations: onWrite, Mutate: s.mutate, Check: s.check}
 }
 
 type serviceAccounts struct {

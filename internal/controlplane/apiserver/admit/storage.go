@@ -20,7 +20,7 @@ import (
 
 // DefaultStorageClass sets the default StorageClass on claims that don't specify a class.
 func DefaultStorageClass(list func(context.Context) ([]*storagev1.StorageClass, error)) admission.Interface {
-	return Plugin[*corev1.PersistentVolumeClaim]{Name: "DefaultStorageClass", Resource: claims, Operations: onCreate,
+	return Plugin[*corev1.PersistentVolumeClaim]{Resource: claims, Operations: onCreate,
 		Mutate: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
 			if _, ok := r.Object.Annotations[corev1.BetaStorageClassAnnotation]; ok || r.Object.Spec.StorageClassName != nil {
 				return nil
@@ -57,7 +57,7 @@ func protectInUse[T interface {
 	runtime.Object
 	metav1.Object
 }](resource schema.GroupResource, finalizer string) admission.Interface {
-	return Plugin[T]{Name: "StorageObjectInUseProtection", Resource: resource, Operations: onCreate,
+	return Plugin[T]{Resource: resource, Operations: onCreate,
 		Mutate: func(_ context.Context, r Request[T]) error {
 			if all := r.Object.GetFinalizers(); !slices.Contains(all, finalizer) {
 				r.Object.SetFinalizers(append(all, finalizer))
@@ -68,7 +68,7 @@ func protectInUse[T interface {
 
 // ClaimResize lets a bound claim grow only if its StorageClass allows expansion.
 func ClaimResize(get func(ctx context.Context, name string) (*storagev1.StorageClass, error)) admission.Interface {
-	return Plugin[*corev1.PersistentVolumeClaim]{Name: "PersistentVolumeClaimResize", Resource: claims, Operations: []admission.Operation{admission.Update},
+	return Plugin[*corev1.PersistentVolumeClaim]{Resource: claims, Operations: []admission.Operation{admission.Update},
 		Check: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
 			if r.Old == nil {
 				return nil
@@ -91,7 +91,7 @@ func ClaimResize(get func(ctx context.Context, name string) (*storagev1.StorageC
 
 // DefaultIngressClass sets the default IngressClass on ingresses that don't specify a class.
 func DefaultIngressClass(list func(context.Context) ([]*networkingv1.IngressClass, error)) admission.Interface {
-	return Plugin[*networkingv1.Ingress]{Name: "DefaultIngressClass", Operations: onCreate,
+	return Plugin[*networkingv1.Ingress]{Operations: onCreate,
 		Resource: schema.GroupResource{Group: "networking.k8s.io", Resource: "ingresses"},
 		Mutate: func(ctx context.Context, r Request[*networkingv1.Ingress]) error {
 			if _, ok := r.Object.Annotations[networkingv1beta1Annotation]; ok || r.Object.Spec.IngressClassName != nil {
