@@ -40,7 +40,7 @@ func (s *system) maintainAccess(ctx context.Context, components *errgroup.Group)
 		return err
 	}
 	api.Handle(pki.TrustPath, creds)
-	renewal := &credentials.Renewal{Credentials: creds, Server: s.cluster.URL(), Kubeconfig: s.layout.Kubeconfig(), RenewUsers: s.config.RenewKubeconfigs, Log: s.log}
+	renewal := &credentials.Renewal{Credentials: creds, Server: s.cluster.URL(), Kubeconfig: s.layout.Kubeconfig(), RenewUsers: s.hooks.RenewKubeconfigs, Log: s.log}
 	renewal.Serve = func(ctx context.Context, issued *credentials.Issued) error {
 		keys, err := adapter.APIKeys(issued)
 		if err := errors.Join(err, etcdmember.RenewPeerKeys(s.layout, s.cluster)); err != nil {

@@ -19,7 +19,7 @@ import (
 // so the node starts and its pods keep running while the servers are unreachable.
 func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (err error) {
 	began := time.Now()
-	s.config.Progress("Joining the cluster at " + s.cluster.Server)
+	s.hooks.Progress("Joining the cluster at " + s.cluster.Server)
 	want := s.config.Join
 	err = s.node.member.fill(join.Open(ctx, join.Config{
 		Dir: s.layout.Join(), Server: s.cluster.Server, Node: s.cluster.Node, Token: want.Token, CAHash: want.CAHash,
@@ -39,7 +39,7 @@ func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (er
 		return err
 	}
 	components.Go(func() error { return member.FollowClock(ctx, wallclock.System, s.config.IsLocalNode(), s.log) })
-	s.config.Progress("Starting the keeper and the image store")
+	s.hooks.Progress("Starting the keeper and the image store")
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -60,7 +60,8 @@ func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (er
 
 // applicant returns the description of this host that is used to join a cluster.
 func (s *system) applicant() enroll.Applicant {
-	return enroll.Applicant{Config: s.config, Cluster: &s.cluster, Node: &v1.Node{
+	c := enroll.Config{Layout: s.layout, Join: s.config.Join, NodeIP: s.config.NodeIP, Progress: s.hooks.Progress}
+	return enroll.Applicant{Config: c, Cluster: &s.cluster, Node: &v1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: s.cluster.Node, Labels: s.node.settings.Register.Labels, Annotations: s.podRange().Annotation()},
 		Spec:       v1.NodeSpec{Taints: s.node.settings.Register.Taints},
 	}}

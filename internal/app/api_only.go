@@ -13,7 +13,7 @@ import (
 // returns when the API is served. It touches nothing of the host outside the data directory,
 // so it needs no root.
 func (s *system) startAPIOnly(ctx context.Context, components *errgroup.Group) error {
-	s.config.Progress("Starting etcd")
+	s.hooks.Progress("Starting etcd")
 	if err := s.open(ctx); err != nil {
 		return err
 	}

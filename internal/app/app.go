@@ -26,14 +26,16 @@ import (
 )
 
 // Run runs a server or an agent until ctx is cancelled or a component fails.
-func Run(ctx context.Context, c config.Config) error { return run(ctx, c, roleOf) }
-
-// RunRuntime runs only the container runtime, for another node agent, crictl or critest.
-func RunRuntime(ctx context.Context, c config.Config) error {
-	return run(ctx, c, func(config.Config, config.Cluster) Role { return RoleRuntime })
+func Run(ctx context.Context, c config.Config, hooks config.Hooks) error {
+	return run(ctx, c, hooks, roleOf)
 }
 
-func run(ctx context.Context, c config.Config, role func(config.Config, config.Cluster) Role) error {
+// RunRuntime runs only the container runtime, for another node agent, crictl or critest.
+func RunRuntime(ctx context.Context, c config.Config, hooks config.Hooks) error {
+	return run(ctx, c, hooks, func(config.Config, config.Cluster) Role { return RoleRuntime })
+}
+
+func run(ctx context.Context, c config.Config, hooks config.Hooks, role func(config.Config, config.Cluster) Role) error {
 	if os.Geteuid() != 0 && !c.APIOnly {
 		return errors.New("proa creates namespaces and mounts: run it as root (sudo)")
 	}
@@ -54,16 +56,16 @@ func run(ctx context.Context, c config.Config, role func(config.Config, config.C
 	if err := backup.Resume(c.Layout); err != nil {
 		return err
 	}
-	s := &system{config: c, layout: c.Layout, log: slog.Default(), clusterFile: config.ClusterFile{Path: c.Layout.Cluster()}}
-	s.config.Progress = func(stage string) {
+	s := &system{config: c, hooks: hooks, layout: c.Layout, log: slog.Default(), clusterFile: config.ClusterFile{Path: c.Layout.Cluster()}}
+	s.hooks.Progress = func(stage string) {
 		s.progress.SetStage(stage)
-		c.Progress(stage)
+		hooks.Progress(stage)
 	}
 	if s.cluster, err = host.Open(c); err != nil {
 		return err
 	}
 	s.role = role(c, s.cluster)
-	if s.proxy, err = host.SetUpProxy(c, s.cluster); err != nil {
+	if s.proxy, err = host.SetUpProxy(c.NodeFiles(), c.Join.Server, s.cluster); err != nil {
 		return err
 	}
 	if s.enclave, err = enclave.Current(c.Layout); err != nil {
@@ -157,7 +159,7 @@ func (s *system) start(ctx context.Context, components *errgroup.Group) error {
 // started reports readiness and starts the background tasks.
 func (s *system) started(ctx context.Context, components *errgroup.Group) {
 	s.progress.SetReady()
-	s.config.Ready()
+	s.hooks.Ready()
 	components.Go(func() error {
 		if err := memory.Reclaim(ctx); err != nil {
 			s.log.Warn("Failed to release unused memory", "err", err)

@@ -59,7 +59,7 @@ func (s *system) serverSettings(context.Context) ([]byte, error) {
 	case !ready:
 		return nil, errStarting
 	}
-	return enroll.ServerSettings(s.config, s.cluster, s.openToPeers)
+	return enroll.ServerSettings(s.layout, s.cluster, s.config.EncryptionFile, s.openToPeers)
 }
 
 // addRemoteCommands adds routes to the node's HTTPS server for commands that run on other hosts.
@@ -120,7 +120,7 @@ func (s *system) shutdownNode(ctx context.Context, asked control.Shutdown) error
 
 func (s *system) backups() backup.Live {
 	return backup.Live{
-		Config: &s.config, Cluster: &s.cluster, Ready: s.checkReady,
+		Layout: s.layout, EncryptionFile: s.config.EncryptionFile, Cluster: &s.cluster, Ready: s.checkReady,
 		Servers:  func() []string { return join.Servers(s.layout.Node()) },
 		Snapshot: func() (backup.Database, error) { return s.controlPlane.etcd.get().Snapshot() },
 	}

@@ -22,7 +22,7 @@ func (s *system) openEtcd(ctx context.Context) error {
 	if s.controlPlane.etcd.get() != nil { // already opened by openSharedState or by joining
 		return nil
 	}
-	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, s.config, s.cluster))
+	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, etcdmember.Config{Layout: s.layout, NoFsync: s.config.Ephemeral, Progress: s.hooks.Progress}, s.cluster))
 }
 
 func (s *system) issueCerts() error {
@@ -30,8 +30,8 @@ func (s *system) issueCerts() error {
 }
 
 func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error {
-	s.config.Progress("Starting the API server")
-	listener := s.config.Listener
+	s.hooks.Progress("Starting the API server")
+	listener := s.hooks.Listener
 	if listener == nil {
 		var err error
 		if listener, err = net.Listen("tcp", ":"+strconv.Itoa(s.cluster.APIPort)); err != nil {
@@ -66,7 +66,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		Authentication:     authn.Hooks{Resolve: s.controlPlane.users.get().Resolve, Authenticated: s.controlPlane.oldKeyUses.Record},
 		Admission:          admit.Options{Disable: s.disabledAdmission()},
 		Replica:            s.replica(),
-		Flags:              s.config.Flags,
+		Flags:              s.flagz(),
 		Logger:             s.log,
 	}
 	if s.enclave != nil {
@@ -128,6 +128,6 @@ func (s *system) maintainControlPlane(ctx context.Context, components *errgroup.
 	components.Go(func() error { return etcdmember.Supervise(ctx, store) })
 	components.Go(func() error { store.Maintain(ctx); return nil })
 	if s.cluster.Etcd == nil && s.config.SnapshotInterval > 0 {
-		components.Go(func() error { return s.backups().Schedule(s.log).Run(ctx) })
+		components.Go(func() error { return s.backups().Schedule(s.config.SnapshotInterval, s.log).Run(ctx) })
 	}
 }

@@ -62,8 +62,8 @@ func (s *system) takePart(ctx context.Context, components *errgroup.Group) error
 	if s.cluster.Etcd == nil {
 		s.controlPlane.api.get().Handle(enroll.FencePath, enroll.FenceHandler(store, s.openToPeers))
 	}
-	enroll.UpdateAddress(ctx, s.config, store, s.log)
-	components.Go(func() error { enroll.FollowAddress(ctx, s.config, store, s.log); return nil })
+	enroll.UpdateAddress(ctx, s.config.NodeIP, store, s.log)
+	components.Go(func() error { enroll.FollowAddress(ctx, s.config.NodeIP, store, s.log); return nil })
 	return nil
 }
 

@@ -27,7 +27,7 @@ func (s *system) openNetwork() error {
 		ports = append(ports, uint16(s.cluster.APIPort))
 	}
 	return s.network.fill(nodenet.Open(nodenet.Config{
-		Layout: s.layout, Cluster: &s.cluster, ClusterFile: &s.clusterFile, CNI: s.config.CNI, BuiltInIPAM: s.builtInIPAM(), Agent: s.role == RoleAgent,
+		Layout: s.layout, Cluster: &s.cluster, ClusterFile: &s.clusterFile, CNI: s.node.cni, BuiltInIPAM: s.builtInIPAM(), Agent: s.role == RoleAgent,
 		NodePorts: ports, ReservedPorts: s.reservedPorts(), HostAddrs: s.hostAddrs, SafeMode: s.safeMode, Log: s.log,
 	}))
 }
@@ -82,7 +82,7 @@ func (s *system) hostAddrs(ctx context.Context) (m podnet.HostAddrs) {
 // runtimeNetwork returns the network to which the built-in runtime attaches pods.
 func (s *system) runtimeNetwork() adapter.PodNetwork {
 	n := s.network.get()
-	return adapter.PodNetwork{BuiltIn: n.Pods, Plugins: n.Plugins, ByPlugins: s.config.CNI.ConfDir != "", Policies: n.Policies}
+	return adapter.PodNetwork{BuiltIn: n.Pods, Plugins: n.Plugins, ByPlugins: s.node.cni.ConfDir != "", Policies: n.Policies}
 }
 
 func (s *system) podRange() podrange.Node {
@@ -92,7 +92,7 @@ func (s *system) podRange() podrange.Node {
 }
 
 // builtInIPAM reports whether the built-in network assigns the pods' addresses.
-func (s *system) builtInIPAM() bool { return s.builtInRuntime() && s.config.CNI.ConfDir == "" }
+func (s *system) builtInIPAM() bool { return s.builtInRuntime() && s.node.cni.ConfDir == "" }
 
 // addedRanges returns the pod CIDRs that were added to the cluster after its creation.
 func (s *system) addedRanges() []netip.Prefix {

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -25,13 +26,15 @@ import (
 )
 
 func (s *system) readSettings() (err error) {
-	if s.node.settings, err = nodeconfig.Load(s.config.Node, s.layout, s.log); err != nil {
+	if s.node.settings, err = nodeconfig.Load(s.config.NodeSettings(), s.layout, s.log); err != nil {
 		return err
 	}
 	if s.node.credentialProviders, err = nodeconfig.CredentialProviders(s.config.Node, s.config.NodeFiles(), s.log); err != nil {
 		return err
 	}
-	return host.SelectRuntime(&s.config, &s.cluster, s.node.settings.RuntimeSocket)
+	err = host.SelectRuntime(s.layout, &s.cluster, cmp.Or(s.config.CRISocket, s.node.settings.RuntimeSocket), s.config.CNI)
+	s.node.criSocket, s.node.cni = s.cluster.Runtime, s.cluster.CNI
+	return err
 }
 
 // startNode starts the components that run on every node, and returns when the node is Ready.
@@ -52,7 +55,7 @@ func (s *system) startNode(ctx context.Context, identity nodeIdentity, clients *
 			return nil
 		})
 	}
-	s.config.Progress(s.waitingFor())
+	s.hooks.Progress(s.waitingFor())
 	return s.await(ctx, s.node.kubelet.get().Registrar.Ready())
 }
 
@@ -97,7 +100,7 @@ func (s *system) startKubelet(ctx context.Context, identity nodeIdentity, client
 		SeccompDir: filepath.Join(s.config.NodeFiles().Data, "seccomp"), CredentialProviders: s.node.credentialProviders,
 		Labels: labels, Annotations: s.network.get().Annotations(s.podRange()), PodCapacity: s.podRange().Capacity(s.cluster.PodRanges()),
 		StaticPodRules: adapter.StaticPodRules(), DefaultStaticPods: s.node.primary && s.enclave == nil,
-		Listener: s.node.listener, AddRoutes: s.addRemoteCommands, Collectors: proxy.Metrics(), Flags: s.config.Flags,
+		Listener: s.node.listener, AddRoutes: s.addRemoteCommands, Collectors: proxy.Metrics(), Flags: s.flagz(),
 		ReadCgroup: cri.CgroupReader(),
 		GoPausable: func(loops ...func(context.Context) error) {
 			s.safeMode.Go(ctx, components, safemode.NodeAgent, loops...)

@@ -49,8 +49,8 @@ func (s *system) waitingFor() string {
 	if s.role == RoleAgent {
 		what += ", using the server at " + s.cluster.Server
 	}
-	if s.config.CRISocket != "" {
-		what += ", on the container runtime at " + s.config.CRISocket
+	if s.node.criSocket != "" {
+		what += ", on the container runtime at " + s.node.criSocket
 	}
 	return what
 }

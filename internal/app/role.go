@@ -44,4 +44,4 @@ func (r Role) hasNode() bool { return r != RoleAPIOnly && r != RoleRuntime }
 func (r Role) runsContainers() bool { return r != RoleAPIOnly }
 
 // builtInRuntime reports whether this process runs proa's own container runtime.
-func (s *system) builtInRuntime() bool { return s.role.runsContainers() && s.config.CRISocket == "" }
+func (s *system) builtInRuntime() bool { return s.role.runsContainers() && s.node.criSocket == "" }

@@ -44,14 +44,14 @@ func (s *system) openRuntime(ctx context.Context) error {
 		c.Leader = s.config.Owner.ImagesSocket()
 	}
 	return s.runtime.Open(ctx, builtin.Config{
-		Layout: s.layout, Images: c, RuntimesFile: s.config.NodeFiles().Runtimes(), Binaries: binaries.Dir, Progress: s.config.Progress, Log: s.log,
+		Layout: s.layout, Images: c, RuntimesFile: s.config.NodeFiles().Runtimes(), Binaries: binaries.Dir, Progress: s.hooks.Progress, Log: s.log,
 	})
 }
 
 // startNodeRuntime starts the built-in container runtime or connects to an external one.
 func (s *system) startNodeRuntime(ctx context.Context, components *errgroup.Group) (kubelet.Runtime, error) {
 	if !s.builtInRuntime() {
-		return kubelet.DialRuntime(ctx, s.config.CRISocket)
+		return kubelet.DialRuntime(ctx, s.node.criSocket)
 	}
 	store, err := s.runtime.Serve(ctx, components, s.runtimeNetwork(), nil)
 	if err != nil {

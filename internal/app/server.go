@@ -29,7 +29,7 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 		// Choose the initial pod CIDRs. etcdmember.Identify saves them later.
 		s.cluster.SetPodRanges(s.podRange().Initial())
 	}
-	s.config.Progress("Starting etcd, the keeper and the image store")
+	s.hooks.Progress("Starting etcd, the keeper and the image store")
 	if err := s.open(ctx); err != nil {
 		return err
 	}

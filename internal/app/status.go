@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 
+	"k8s.io/apiserver/pkg/server/flagz"
+
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
@@ -80,8 +82,8 @@ func (s *system) statusWithoutProblem() control.Status {
 	if proxy, err := s.proxy.Configured(); err == nil {
 		st.Proxy = proxy.String()
 	}
-	if s.config.CRISocket != "" {
-		st.CRISocket = s.config.CRISocket
+	if s.node.criSocket != "" {
+		st.CRISocket = s.node.criSocket
 	}
 	return st
 }
@@ -104,4 +106,11 @@ func (s *system) addLocalhostStatus(st *control.Status) {
 			st.Localhost = append(st.Localhost, control.Forward{Service: f.Service, Protocol: string(f.Protocol), Port: f.Number, LocalPort: f.Local})
 		}
 	}
+}
+
+// flagz returns the content of /flagz.
+func (s *system) flagz() flagz.Reader {
+	shown := s.config.Flagz()
+	shown["data-dir"] = s.layout.Data
+	return shown
 }

@@ -39,6 +39,7 @@ import (
 type system struct {
 	role   Role
 	config config.Config
+	hooks  config.Hooks
 	layout layout.Layout
 	log    *slog.Logger
 	// cluster is cluster.json as of startup. Later changes go through clusterFile.
@@ -77,6 +78,8 @@ type nodeSlots struct {
 	// These fields are set before any of the components starts.
 	settings            *settings.Settings
 	credentialProviders execute.CredentialProviders
+	criSocket           string       // endpoint of an external runtime; "" means the built-in one
+	cni                 config.CNI   // zero for the built-in network
 	primary             bool         // whether the node owns the standard kubelet port and directories
 	listener            net.Listener // listener of the node's HTTPS server
 

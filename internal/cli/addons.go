@@ -25,29 +25,6 @@ const (
 	httpsPort      = 443
 )
 
-// addonNames is the value of --addons.
-type addonNames []string
-
-func (a *addonNames) Type() string       { return "strings" }
-func (a *addonNames) String() string     { return strings.Join(*a, ",") }
-func (a *addonNames) GetSlice() []string { return *a }
-
-func (a *addonNames) Append(name string) error { return a.Replace(append(*a, name)) }
-
-func (a *addonNames) Replace(names []string) error {
-	*a = nil
-	for _, name := range names {
-		if name = strings.ToLower(strings.TrimSpace(name)); name != "" && !slices.Contains(*a, name) {
-			*a = append(*a, name)
-		}
-	}
-	return addons.CheckNames(*a)
-}
-
-func (a *addonNames) Set(text string) error {
-	return a.Replace(append(*a, strings.Split(text, ",")...))
-}
-
 // printIngress prints the URL of the ingress addon, if the addon is enabled.
 func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config) {
 	if !slices.Contains(c.Addons, addons.Ingress) || !c.LocalhostPorts {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 // helpGroup is a section of the help text: a title, and the names of its commands or flags in order.
@@ -23,15 +25,18 @@ var commandGroups = []helpGroup{
 	{"Foreground commands, for service managers", "server agent runtime"},
 }
 
-// flagGroups are the sections in the help of commands that start a node. Flags that are not listed come first.
-var flagGroups = []helpGroup{
-	{"Ephemeral cluster flags", "ephemeral api-only"},
-	{"Template flags", "from share-host-volumes"},
-	{"Network flags", "api-port cluster-cidr service-cidr node-ip localhost-ports pod-mtu pod-encryption cni-conf-dir cni-bin-dir"},
-	{"Node flags", "config node-name node-labels register-with-taints max-pods eviction-hard pod-manifest-path manifest-url manifest-url-header"},
-	{"Container runtime flags", "images container-runtime-endpoint image-credential-provider-config image-credential-provider-bin-dir"},
-	{"Control plane flags", "addons registry controllers snapshot-interval authentication-config encryption-provider-config etcd-servers etcd-cafile etcd-certfile etcd-keyfile"},
-	{"Audit flags", "audit-policy-file audit-log-path audit-log-maxsize audit-log-maxage audit-log-maxbackup audit-webhook-config-file"},
+// flagGroups returns the sections in the help of commands that start a node. Flags that are not listed come first.
+func flagGroups() (groups []helpGroup) {
+	for _, s := range settings.All() {
+		switch title, last := s.Section+" flags", len(groups)-1; {
+		case s.Section == "":
+		case last >= 0 && groups[last].title == title:
+			groups[last].names += " " + s.Name
+		default:
+			groups = append(groups, helpGroup{title, s.Name})
+		}
+	}
+	return groups
 }
 
 // section is a titled list of commands or flags.
@@ -82,7 +87,7 @@ func flagSections(flags *pflag.FlagSet) []section[*pflag.Flag] {
 	const shortList = 10 // up to this many flags are listed without groups
 	var sections []section[*pflag.Flag]
 	if len(visible) > shortList {
-		sections, visible = divide(visible, flagGroups, func(f *pflag.Flag) string { return f.Name })
+		sections, visible = divide(visible, flagGroups(), func(f *pflag.Flag) string { return f.Name })
 	}
 	if len(visible) > 0 {
 		sections = slices.Insert(sections, 0, section[*pflag.Flag]{"Flags", visible})

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
@@ -64,14 +62,8 @@ func TestAProxyPasswordIsNeverAnArgument(t *testing.T) {
 		t.Setenv(name, "")
 	}
 	run := func(proxy string) (args []string, err error) {
-		cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true, RunE: func(cmd *cobra.Command, _ []string) error {
-			args = serverArguments("server", layout.Layout{}, cmd.Flags())
-			return exportProxyFlags(cmd.Flags())
-		}}
-		proxyFlags(cmd.Flags())
-		cmd.SetArgs([]string{"--http-proxy", proxy})
-		err = cmd.Execute()
-		return args, err
+		r, err := readRequest(parsedCommand(t, "up", "--http-proxy", proxy))
+		return serverArguments("server", r.Config), err
 	}
 	if args, err := run("proxy.example:3128"); err != nil || strings.Contains(strings.Join(args, " "), "proxy") || os.Getenv("HTTPS_PROXY") != "proxy.example:3128" {
 		t.Errorf("the server's arguments are %v, %v", args, err)

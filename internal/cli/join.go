@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
@@ -25,7 +23,6 @@ The URL, token and CA hash are needed only once; afterwards "proa up" starts the
 The token can also be passed in $` + config.TokenEnv + `.`
 
 func newJoin(findCluster clusterFinder) *cobra.Command {
-	var c config.Config
 	cmd := &cobra.Command{
 		Use:         "join",
 		Short:       "Join this host to an existing cluster",
@@ -34,29 +31,25 @@ func newJoin(findCluster clusterFinder) *cobra.Command {
 		Annotations: declare(changes, needsOwner, createsByDir),
 		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := completeJoin(&c, findCluster); err != nil {
+			r, err := readJoinRequest(cmd, findCluster)
+			if err != nil {
 				return err
 			}
-			if err := errors.Join(validateFlags(c), exportProxyFlags(cmd.Flags())); err != nil {
+			c, _, err := r.withSaved(cmd)
+			if err != nil {
 				return err
 			}
-			if _, err := inheritSettings(cmd, &c, nil); err != nil {
+			if err := enroll.CheckRejoin(cmd.Context(), enroll.Config{Layout: c.Layout, Join: c.Join}); err != nil {
 				return err
 			}
-			if err := enroll.CheckRejoin(cmd.Context(), c); err != nil {
-				return err
-			}
-			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, serverArguments("agent", c.Layout, cmd.Flags()))
+			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, serverArguments("agent", c))
 		},
 	}
-	joinFlags(cmd.Flags(), &c)
-	proxyFlags(cmd.Flags())
-	serviceFlag(cmd.Flags(), &c)
+	settings.AddFlags(cmd.Flags(), settings.JoinCommand)
 	return cmd
 }
 
-func newAgent(findCluster clusterFinder, run func(context.Context, config.Config) error) *cobra.Command {
-	var c config.Config
+func newAgent(findCluster clusterFinder, run config.RunFunc) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run a joined node in the foreground",
@@ -66,51 +59,34 @@ func newAgent(findCluster clusterFinder, run func(context.Context, config.Config
 		Annotations: declare(changes, needsOwner, createsByDir),
 		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c.Flags = flagsOf(cmd)
-			if err := completeJoin(&c, findCluster); err != nil {
+			r, err := readJoinRequest(cmd, findCluster)
+			if err != nil {
 				return err
 			}
-			return lifecycle.Foreground(cmd.Context(), &c, run)
+			return lifecycle.Foreground(cmd.Context(), r.Config, run)
 		},
 	}
-	joinFlags(cmd.Flags(), &c)
+	settings.AddFlags(cmd.Flags(), settings.AgentCommand)
 	secretsFlag(cmd.Flags())
 	return cmd
 }
 
-func joinFlags(f *pflag.FlagSet, c *config.Config) {
-	f.StringVar(&c.Join.Server, "server", "", "URL of the cluster's API server (default: the previous value)")
-	f.StringVar(&c.Join.Token, tokenFlag, "", "join token (default: $"+config.TokenEnv+")")
-	keepSecret(f, tokenFlag)
-	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "when joining as a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
-	f.StringVar(&c.Join.CAHash, "ca-hash", "", "hash of the cluster's CA key, as sha256:HASH, used to verify the server")
-	nodeFlags(f, c)
-	// Add the control plane flags as hidden flags, so that a rejoining server can inherit their saved values, such as
-	// the audit policy.
-	var server cobra.Command
-	serverFlags(&server, c)
-	server.Flags().VisitAll(func(flag *pflag.Flag) {
-		if f.Lookup(flag.Name) == nil && settings.IsSaved(flag.Name) {
-			flag.Hidden = true
-			f.AddFlag(flag)
-		}
-	})
-}
-
-func readToken(c *config.Config) {
-	if c.Join.Token == "" {
-		c.Join.Token = os.Getenv(config.TokenEnv)
-	}
+// readJoinRequest is readRequest with the layout and, unless --token is set, the join token from the environment.
+func readJoinRequest(cmd *cobra.Command, findCluster clusterFinder) (request, error) {
+	token := os.Getenv(config.TokenEnv)
 	_ = os.Unsetenv(config.TokenEnv)
-}
-
-// completeJoin fills in c's data directory and, if --token is unset, reads the join token from the environment.
-func completeJoin(c *config.Config, findCluster clusterFinder) (err error) {
-	readToken(c)
-	if c.Layout, err = findCluster(); err != nil {
-		return err
+	r, err := readRequest(cmd)
+	if err == nil && r.Join.Token == "" {
+		delete(r.values, tokenFlag)
+		r, err = r.over(settings.Values{tokenFlag: {token}})
 	}
-	return checkJoin(*c)
+	if err == nil {
+		r.Layout, err = findCluster()
+	}
+	if err != nil {
+		return r, err
+	}
+	return r, checkJoin(r.Config)
 }
 
 // checkJoin returns an error if neither the flags nor the data directory name a cluster to join.

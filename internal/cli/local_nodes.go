@@ -20,22 +20,6 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// nodeCount is the value of --nodes.
-type nodeCount int
-
-func (n *nodeCount) String() string { return strconv.Itoa(int(*n)) }
-
-func (n *nodeCount) Type() string { return "int" }
-
-func (n *nodeCount) Set(text string) error {
-	count, err := strconv.Atoi(text)
-	if err != nil || count < 1 || count > localnode.MaxNodes {
-		return fmt.Errorf("must be a number from 1 to %d", localnode.MaxNodes)
-	}
-	*n = nodeCount(count)
-	return nil
-}
-
 // upLocalNodes adds the nodes requested by --nodes, and waits for all additional nodes on this host to be Ready. If
 // --nodes is not set, a node that fails to start causes only a warning.
 func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config, began time.Time) error {
@@ -72,7 +56,7 @@ func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config,
 }
 
 // newLocalNodeAgent returns the hidden command that a server runs for each additional node on its host.
-func newLocalNodeAgent(run lifecycle.RunFunc) *cobra.Command {
+func newLocalNodeAgent(run config.RunFunc) *cobra.Command {
 	return &cobra.Command{
 		Use: localnode.AgentCommand, Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -80,8 +64,7 @@ func newLocalNodeAgent(run lifecycle.RunFunc) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c.Flags = flagsOf(cmd)
-			return lifecycle.Foreground(cmd.Context(), &c, run)
+			return lifecycle.Foreground(cmd.Context(), c, run)
 		},
 	}
 }

@@ -11,50 +11,66 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/inventory"
 	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
-const apiPortFlag = "api-port"
+// register completes the request with the settings of its template and the API port of a new cluster, and registers
+// the cluster. The caller must call release when the command finishes.
+func (r request) register(cmd *cobra.Command) (_ request, release func(), err error) {
+	if r.APIOnly && !r.Ephemeral {
+		return r, nil, errAPIOnly
+	}
+	inherited, err := template.Flags(r.Config)
+	if err != nil {
+		return r, nil, err
+	}
+	port, release, err := registerCluster(cmd, r.Config)
+	if err != nil {
+		return r, nil, err
+	}
+	if port != 0 && port != config.DefaultAPIPort {
+		r.values = r.values.With(settings.Values{"api-port": {strconv.Itoa(port)}})
+	}
+	if r, err = r.over(inherited); err != nil {
+		release()
+	}
+	return r, release, err
+}
 
 // registerCluster makes a non-default cluster visible to `proa list`, and reserves a free API port if the cluster is
 // new. The caller must call release when the command finishes. Inside the rootless namespaces it does nothing, because
 // the host's ports are not visible there.
-func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err error) {
+func registerCluster(cmd *cobra.Command, c config.Config) (port int, release func(), err error) {
 	l := c.Layout
 	name := datadir.NameOf(l.Data)
 	if name == datadir.DefaultName || name == "" && !hasTrait(cmd, registersDir) || rootless.Inside() || os.Geteuid() != 0 && datadir.NeedsRoot(l) {
-		return func() {}, nil
+		return port, func() {}, nil
 	}
 	var reservation io.Closer = io.NopCloser(nil)
-	if !c.Ephemeral && c.Parent == 0 && c.APIPort == 0 && !l.HoldsCluster() {
-		if reservation, err = choosePort(cmd, l, name == ""); err != nil {
-			return nil, err
+	if !c.Ephemeral && c.APIPort == 0 && !l.HoldsCluster() {
+		if port, reservation, err = choosePort(l, name == ""); err != nil {
+			return 0, nil, err
 		}
 	}
 	if err := inventory.Register(l); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: `proa list` may not show this cluster:", err)
 	}
-	return func() {
+	return port, func() {
 		reservation.Close()
 		inventory.Unregister(l) // no-op if the cluster was created
 	}, nil
 }
 
-// choosePort sets --api-port to a free port.
-func choosePort(cmd *cobra.Command, l layout.Layout, orDefault bool) (reservation io.Closer, err error) {
-	port := rootless.Config{Run: l.UserRun()}.ForwardedPort() // reuse the port of an earlier failed start, if any
-	reservation = io.NopCloser(nil)
-	if port == 0 {
-		if port, reservation, err = inventory.ReservePort(inventory.List(userconfig.CallersFiles()), orDefault); err != nil {
-			return nil, err
-		}
+// choosePort reserves a free API port.
+func choosePort(l layout.Layout, orDefault bool) (port int, reservation io.Closer, err error) {
+	if port := (rootless.Config{Run: l.UserRun()}).ForwardedPort(); port != 0 { // the port of an earlier failed start
+		return port, io.NopCloser(nil), nil
 	}
-	if port == config.DefaultAPIPort {
-		return reservation, nil
-	}
-	return reservation, cmd.Flags().Set(apiPortFlag, strconv.Itoa(port))
+	return inventory.ReservePort(inventory.List(userconfig.CallersFiles()), orDefault)
 }
 
 // unregisterCluster removes a cluster from `proa list` if it was deleted.

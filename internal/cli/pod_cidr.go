@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/podcidrs"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 func newPodCIDR(findCluster clusterFinder) *cobra.Command {
@@ -51,8 +52,8 @@ A range cannot be removed again.`,
 		Annotations: declare(changes, needsOwner),
 		Args:        cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var wanted prefixes
-			if err := wanted.Set(strings.Join(args, ",")); err != nil {
+			wanted, err := settings.ParseCIDRs(strings.Join(args, ","))
+			if err != nil {
 				return err
 			}
 			c, err := openRanges(cmd.Context(), findCluster)

@@ -6,9 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/proa-project/proa/internal/config/httpproxy"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 const (
@@ -16,23 +15,16 @@ const (
 	noProxyFlag   = "no-proxy"
 )
 
-// proxyFlags adds the HTTP proxy flags to a command that starts a background server. They are an alternative to
-// HTTPS_PROXY and related variables, which sudo drops. Like those variables, the flags are saved in proxy.yaml.
-func proxyFlags(f *pflag.FlagSet) {
-	f.String(httpProxyFlag, "", `URL of the proxy for HTTP and HTTPS, or "none" (default: $HTTPS_PROXY and $HTTP_PROXY, or the previous value)`)
-	f.String(noProxyFlag, "", "hosts, domains and CIDRs that bypass the proxy, separated by commas (default: $NO_PROXY, or the previous value)")
-}
-
-// exportProxyFlags sets the proxy environment variables from the flags. This is not done during flag parsing, because
-// pflag's errors quote the value, which may contain a password.
-func exportProxyFlags(f *pflag.FlagSet) error {
-	if proxy := f.Lookup(httpProxyFlag); proxy.Changed {
-		if err := setProxyVariables(proxy.Value.String()); err != nil {
+// exportProxy sets the proxy environment variables from the settings, which exist because sudo drops the variables.
+// The URL is not validated during flag parsing, because pflag's errors quote the value, which may contain a password.
+func exportProxy(given settings.Values) error {
+	if proxy, ok := given[httpProxyFlag]; ok {
+		if err := setProxyVariables(strings.Join(proxy, "")); err != nil {
 			return fmt.Errorf("--%s: %w", httpProxyFlag, err)
 		}
 	}
-	if exempt := f.Lookup(noProxyFlag); exempt.Changed {
-		return setVariables(exempt.Value.String(), "NO_PROXY")
+	if exempt, ok := given[noProxyFlag]; ok {
+		return setVariables(strings.Join(exempt, ""), "NO_PROXY")
 	}
 	return nil
 }

@@ -2,16 +2,16 @@ package cli
 
 import (
 	"os"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
-	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 func newRecover(findCluster clusterFinder) *cobra.Command {
 	var force bool
-	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from a permanent loss of quorum",
@@ -27,24 +27,27 @@ A server that is not a systemd service is restarted as a background process.`,
 		Annotations: declare(destroys, needsOwner),
 		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var err error
-			if c.Layout, err = findCluster(); err != nil {
-				return err
-			}
-			if os.Geteuid() != 0 {
-				return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), c)
-			}
-			if !cmd.Flags().Changed("service") {
-				c.NoService = lifecycle.RunsDetached(c.Layout)
-			}
-			args, err := lifecycle.PrepareRecovery(cmd.Context(), cmd.ErrOrStderr(), c.Layout, force)
+			r, err := readRequest(cmd)
 			if err != nil {
 				return err
 			}
-			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, args)
+			if r.Layout, err = findCluster(); err != nil {
+				return err
+			}
+			if os.Geteuid() != 0 {
+				return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), r.Config)
+			}
+			if r, err = r.over(settings.Values{"service": {strconv.FormatBool(!lifecycle.RunsDetached(r.Layout))}}); err != nil {
+				return err
+			}
+			args, err := lifecycle.PrepareRecovery(cmd.Context(), cmd.ErrOrStderr(), r.Layout, force)
+			if err != nil {
+				return err
+			}
+			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), r.Config, args)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "recover even if other servers are running; they stop, and writes that only they have are lost")
-	serviceFlag(cmd.Flags(), &c)
+	settings.AddFlags(cmd.Flags(), settings.RecoverCommand)
 	return cmd
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/spf13/pflag"
-
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
@@ -16,10 +14,6 @@ import (
 )
 
 var errNoRegistry = errors.New("the registry is not available")
-
-func registryFlag(f *pflag.FlagSet, r *config.Registry) {
-	f.VarPF(r, "registry", "", "serve an image registry for all nodes on localhost, at port 5000 or a following one; --registry=PORT chooses it").NoOptDefVal = "true"
-}
 
 // awaitRegistry waits until the registry accepts pushes, gives access to the user who invoked sudo, and prints the
 // address.

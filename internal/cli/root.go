@@ -18,8 +18,8 @@ import (
 
 // Servers holds the entry points of package app. They are injected by main, so that no other package imports app.
 type Servers struct {
-	All     func(ctx context.Context, c config.Config) error
-	Runtime func(ctx context.Context, c config.Config) error
+	All     config.RunFunc
+	Runtime config.RunFunc
 	Etcd    func(ctx context.Context, c config.EtcdServer) error
 	API     func(ctx context.Context, c config.APIServer) error
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -9,7 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 )
 
-func newRuntime(findCluster clusterFinder, run func(context.Context, config.Config) error) *cobra.Command {
+func newRuntime(findCluster clusterFinder, run config.RunFunc) *cobra.Command {
 	return &cobra.Command{
 		Use:   "runtime",
 		Short: "Run only the container runtime in the foreground",
@@ -24,8 +23,7 @@ running when it exits; "proa down" stops them.`,
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), config.Config{
-				Layout:   l,
+			return run(cmd.Context(), config.Config{Layout: l}, config.Hooks{
 				Progress: func(string) {},
 				Ready:    func() { fmt.Fprintf(cmd.OutOrStdout(), "unix://%s\n", l.CRI()) },
 			})

@@ -42,7 +42,7 @@ hidden. To change a setting, pass its flag to "proa up"; to restore its default,
 			if format == asJSON {
 				return writeJSON(cmd.OutOrStdout(), map[string]any{"settings": values.Masked()})
 			}
-			err = values.WriteFile(cmd.OutOrStdout())
+			err = values.Masked().WriteFile(cmd.OutOrStdout())
 			for _, path := range []string{l.Registries(), httpproxy.Path(l.Data)} { // print only paths: the files may contain credentials
 				if fspath.Exists(path) {
 					fmt.Fprintln(cmd.OutOrStdout(), "# See also", printable.Line(path))

@@ -7,12 +7,10 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/inventory"
@@ -22,11 +20,10 @@ import (
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 func newUp(findCluster clusterFinder) *cobra.Command {
-	var c config.Config
-	var sources settingSources
 	cmd := &cobra.Command{
 		Use:     "up",
 		Aliases: []string{"start"},
@@ -47,80 +44,63 @@ root, it runs rootless in your own user namespace.`,
   proa up --ephemeral > kubeconfig                         # for a CI job`,
 		Annotations: declare(changes, needsOwner, createsByName, registersDir),
 		Args:        noOperands,
-		RunE:        func(cmd *cobra.Command, _ []string) error { return runUp(cmd, &c, sources, findCluster) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return runUp(cmd, findCluster) },
 	}
-	sources.addFlags(cmd.Flags())
-	proxyFlags(cmd.Flags())
-	imagesFlag(cmd.Flags(), &c)
-	serverFlags(cmd, &c)
-	serviceFlag(cmd.Flags(), &c)
-	ephemeralFlags(cmd.Flags(), &c)
-	cmd.Flags().Var((*nodeCount)(&c.Nodes), "nodes", "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)")
-	templateFlags(cmd.Flags(), &c.Template)
+	flags := cmd.Flags()
+	settings.AddFlags(flags, settings.UpCommand)
+	flags.StringP(fileFlag, "f", "", "proa.yaml whose settings replace the saved ones, or - for standard input; flags override it")
+	flags.StringSlice(resetFlag, nil, "restore the defaults of the saved settings, or with --reset=max-pods of the named ones")
+	flags.Lookup(resetFlag).NoOptDefVal = settings.ResetAll
 	return cmd
 }
 
-// runUp fills in unset flags from proa.yaml and the saved settings, then starts the cluster. The flags are bound to c.
-func runUp(cmd *cobra.Command, c *config.Config, sources settingSources, findCluster clusterFinder) (err error) {
+func runUp(cmd *cobra.Command, findCluster clusterFinder) error {
 	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
-	if err := errors.Join(sources.load(cmd, c), exportProxyFlags(cmd.Flags())); err != nil {
+	r, err := readRequest(cmd)
+	if err != nil {
 		return err
 	}
-	if !c.Ephemeral { // an ephemeral cluster sweeps once it has identified its caller
+	if !r.Ephemeral { // an ephemeral cluster sweeps once it has identified its caller
 		lifecycle.SweepEphemeral(ctx, progress)
 	}
-	if c.Layout, err = findCluster(); err != nil {
+	if r.Layout, err = findCluster(); err != nil {
 		return err
 	}
-	if !c.Ephemeral && !rootless.Inside() {
-		defer inventory.AwaitTurn(ctx, c.Layout)()
+	if !r.Ephemeral && !rootless.Inside() {
+		defer inventory.AwaitTurn(ctx, r.Layout)()
 	}
-	if err := inheritFromTemplate(cmd.Flags(), *c); err != nil {
-		return err
-	}
-	release, err := registerCluster(cmd, c)
+	r, release, err := r.register(cmd)
 	if err != nil {
 		return err
 	}
 	defer release()
 	switch {
-	case c.Ephemeral:
-		return upEphemeral(cmd, *c)
-	case c.APIOnly:
-		return errAPIOnly
+	case r.Ephemeral:
+		return upEphemeral(cmd, r.Config)
 	case os.Geteuid() != 0:
-		if err := sources.checkRereadable(); err != nil {
+		if err := r.checkRereadable(); err != nil {
 			return err
 		}
-		return lifecycle.StartRootless(ctx, progress, *c)
+		return lifecycle.StartRootless(ctx, progress, r.Config)
 	}
-	return upPersistent(cmd, c, sources.reset)
+	return upPersistent(cmd, r)
 }
 
 // upPersistent starts a non-ephemeral cluster, applying its saved settings.
-func upPersistent(cmd *cobra.Command, c *config.Config, reset []string) error {
+func upPersistent(cmd *cobra.Command, r request) error {
 	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
-	before, err := inheritSettings(cmd, c, reset)
+	c, before, err := r.withSaved(cmd)
 	if err != nil {
 		return err
 	}
-	err = up(ctx, cmd.OutOrStdout(), progress, *c, serverArguments("server", c.Layout, cmd.Flags()))
+	err = up(ctx, cmd.OutOrStdout(), progress, c, serverArguments("server", c))
 	if errors.Is(err, errNoRegistry) && ctx.Err() == nil {
 		err = errors.Join(err, lifecycle.Revert(ctx, progress, c.Layout, "registry", before))
 	}
 	if err != nil {
 		return err
 	}
-	return preloadImages(ctx, progress, *c)
-}
-
-// serviceFlag adds --service to a command that starts a server in the background.
-func serviceFlag(f *pflag.FlagSet, c *config.Config) {
-	f.BoolFunc("service", "run as a systemd service that starts at boot; --service=false runs until the next reboot (default: true if systemd is running)", func(text string) error {
-		wanted, err := strconv.ParseBool(text)
-		c.NoService = !wanted
-		return err
-	})
+	return preloadImages(ctx, progress, c)
 }
 
 // up ensures that the server is running with args, waits until the node is Ready, and updates the user's kubeconfig.
@@ -143,11 +123,11 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 	if err != nil {
 		return err
 	}
-	if c.Kubeconfig == "-" {
+	if c.PrintsKubeconfig() {
 		if err := upLocalNodes(ctx, progress, progress, c, began); err != nil {
 			return err
 		}
-		return errors.Join(awaitRegistry(ctx, progress, c), userconfig.Print(ctx, out, c))
+		return errors.Join(awaitRegistry(ctx, progress, c), userconfig.Print(ctx, out, lifecycle.KubeconfigTarget(c)))
 	}
 	printReady(out, status, began)
 	if err := upLocalNodes(ctx, out, progress, c, began); err != nil {
@@ -165,7 +145,7 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 		fmt.Fprintf(out, "its cluster's server is %s\n", status.APIServer)
 		return nil
 	}
-	return errors.Join(userconfig.Configure(ctx, out, progress, c), registryErr)
+	return errors.Join(userconfig.Configure(ctx, out, progress, lifecycle.KubeconfigTarget(c)), registryErr)
 }
 
 func printReady(out io.Writer, status control.Status, began time.Time) {

@@ -11,12 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
-	"github.com/proa-project/proa/internal/node/nodeconfig"
-	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -25,53 +23,77 @@ const (
 	resetFlag = "reset"
 )
 
-// settingSources holds the --file and --reset flags of `proa up`.
-type settingSources struct {
-	file  string
-	reset []string
+// request is what a command line and its proa.yaml ask for.
+type request struct {
+	config.Config // resolved from values
+	values        settings.Values
+	file          string
+	reset         []string // the current settings that return to their defaults
 }
 
-func (s *settingSources) addFlags(f *pflag.FlagSet) {
-	f.StringVarP(&s.file, fileFlag, "f", "", "proa.yaml whose settings replace the saved ones, or - for standard input; flags override it")
-	f.StringSliceVar(&s.reset, resetFlag, nil, "restore the defaults of the saved settings, or with --reset=max-pods of the named ones")
-	f.Lookup(resetFlag).NoOptDefVal = settings.All
+// readRequest reads and validates the flags, and the file that --file names. The request has no layout yet.
+func readRequest(cmd *cobra.Command) (r request, err error) {
+	flags := cmd.Flags()
+	r.file, _ = flags.GetString(fileFlag) // not every command has these two flags
+	r.reset, _ = flags.GetStringSlice(resetFlag)
+	r.values = settings.FromFlags(flags)
+	if err := errors.Join(checkReset(r.reset), checkValues(r.values)); err != nil {
+		return r, err
+	}
+	if flags.Changed(fileFlag) {
+		fromFile, err := r.readFile(cmd)
+		if err != nil {
+			return r, err
+		}
+		r.values, r.reset = fromFile.With(r.values), append(r.reset, settings.ResetAll)
+	}
+	defaults := settings.Values{}
+	if slices.Contains(r.reset, settings.ResetAll) || slices.Contains(r.reset, settings.RegistriesKey) {
+		defaults[settings.RegistriesKey] = []string{settings.NoRegistries}
+	}
+	if err := exportProxy(r.values); err != nil {
+		return r, err
+	}
+	return r.over(defaults)
 }
 
-// load sets flags from the --file settings, and determines which saved settings to reset.
-func (s *settingSources) load(cmd *cobra.Command, c *config.Config) error {
-	keys := fileKeys(cmd.Flags())
-	for _, name := range s.reset {
-		if slices.Contains(commandFlags, name) {
+// over returns the request with those values of a lower layer that it does not have yet.
+func (r request) over(lower settings.Values) (_ request, err error) {
+	r.values = lower.With(r.values)
+	r.Settings, err = settings.Resolve(r.values)
+	return r, err
+}
+
+func checkReset(names []string) error {
+	for _, name := range names {
+		switch s, _ := settings.Lookup(name); {
+		case name == settings.ResetAll || name == settings.RegistriesKey:
+		case s.Storage == settings.Handled:
 			return fmt.Errorf("--reset does not apply to --%s: see its description in `proa up --help`", name)
+		case !s.IsKey():
+			return fmt.Errorf("--reset: there is no setting %q: %s", name, settings.Suggest(name))
 		}
-		if name != settings.All && name != settings.RegistriesKey && keys.Lookup(name) == nil {
-			return fmt.Errorf("--reset: there is no setting %q: %s", name, settings.Suggest(keys, name))
-		}
 	}
-	if slices.Contains(s.reset, settings.All) || slices.Contains(s.reset, settings.RegistriesKey) {
-		c.Registries = new([]byte)
-	}
-	if err := validateFlags(*c); err != nil || !cmd.Flags().Changed(fileFlag) {
-		return err
-	}
-	s.reset = append(s.reset, settings.All)
-	f, err := readSettingsFile(s.file, cmd.InOrStdin())
-	if err != nil {
-		return err
-	}
-	registries, err := f.Registries(images.CheckRegistries)
-	c.Registries = &registries
-	return errors.Join(err, f.Fill(keys, func(name string) error {
-		if name == nameFlag || name == clusterFlag {
-			return datadir.CheckName(keys.Lookup(name).Value.String())
-		}
-		return validateFlags(*c)
-	}))
+	return nil
 }
 
-// validateFlags runs the checks that need no cluster state, so that they fail before anything is created or stopped.
-func validateFlags(c config.Config) error {
-	return errors.Join(c.Validate(), nodeconfig.CheckFlags(c.Node))
+// readFile returns the settings in proa.yaml. It also sets their flags, from which the cluster is selected. If the
+// command line already selects a cluster, the keys that select one are ignored.
+func (r request) readFile(cmd *cobra.Command) (settings.Values, error) {
+	f, err := readSettingsFile(r.file, cmd.InOrStdin())
+	if err != nil {
+		return nil, err
+	}
+	selected := slices.ContainsFunc(selectingFlags, cmd.Flags().Changed)
+	applies := func(name string) bool {
+		return !r.values.Has(name) && (!selected || !slices.Contains(selectingFlags, name))
+	}
+	values, err := f.Values(func(one settings.Values) error { return checkValues(one.Only(applies)) })
+	if err != nil {
+		return nil, err
+	}
+	values = values.Only(applies)
+	return values, values.Fill(cmd.Flags())
 }
 
 func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {
@@ -88,57 +110,42 @@ func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {
 
 // checkRereadable returns an error if --file is standard input or a pipe. A rootless start re-executes the command,
 // which reads the file a second time.
-func (s *settingSources) checkRereadable() error {
-	if info, err := os.Stat(s.file); s.file == "-" || err == nil && !info.Mode().IsRegular() {
+func (r request) checkRereadable() error {
+	if info, err := os.Stat(r.file); r.file == "-" || err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("--%s: a rootless cluster needs a regular file, not standard input or a pipe", fileFlag)
 	}
 	return nil
 }
 
-// fileKeys returns the flags that proa.yaml can set. If the command line already selects a cluster, the keys in
-// proa.yaml that select one are accepted but ignored.
-func fileKeys(flags *pflag.FlagSet) *pflag.FlagSet {
-	keys := pflag.NewFlagSet("", pflag.ContinueOnError)
-	selected := slices.ContainsFunc(selectingFlags, flags.Changed)
-	flags.VisitAll(func(f *pflag.Flag) {
-		switch {
-		case f.Hidden || f.Name == fileFlag || f.Name == resetFlag || f.Name == "help":
-		case selected && slices.Contains(selectingFlags, f.Name):
-			keys.String(f.Name, "", "")
-		default:
-			keys.AddFlag(f)
-		}
-	})
-	return keys
-}
-
-// inheritSettings fills in unset flags from the cluster's current settings and returns those settings. It prints which
-// settings are kept and which are reset.
-func inheritSettings(cmd *cobra.Command, c *config.Config, reset []string) (settings.Values, error) {
-	current, err := lifecycle.Settings(cmd.Context(), c.Layout)
-	if err != nil && !slices.Contains(reset, settings.All) {
-		return nil, err
+// withSaved completes the request with the cluster's current settings, which it also returns. It prints which settings
+// are kept and which are reset, and validates the result.
+func (r request) withSaved(cmd *cobra.Command) (c config.Config, current settings.Values, err error) {
+	current, err = lifecycle.Settings(cmd.Context(), r.Layout)
+	if err != nil && !slices.Contains(r.reset, settings.ResetAll) {
+		return c, nil, err
 	}
-	flags, notices := cmd.Flags(), cmd.ErrOrStderr()
-	open := current.Only(func(name string) bool { return flags.Lookup(name) != nil && !flags.Changed(name) })
-	inherited, err := settings.Inherit(open, reset)
+	open := current.Only(func(name string) bool { return cmd.Flags().Lookup(name) != nil && !r.values.Has(name) })
+	inherited, err := settings.Inherit(open, r.reset)
 	if err != nil {
-		return nil, err
+		return c, nil, err
 	}
-	if err := inherited.Fill(flags); err != nil {
-		return nil, fmt.Errorf("the saved setting %w; `proa up --reset` restores the defaults", err)
+	if r, err = r.over(inherited); err != nil {
+		return c, nil, fmt.Errorf("the saved setting %w; pass another value, or restore the defaults with `proa up --reset`", err)
 	}
-	if kept := inherited.Only(settings.IsSaved); len(kept) > 0 {
+	notices := cmd.ErrOrStderr()
+	if cluster := config.PeekCluster(r.Layout); cluster.ID != "" || cluster.Server != "" {
+		if err := settings.CheckChanges(current, r.Values(), false); err != nil {
+			return c, nil, fmt.Errorf("%w\nNothing was changed", err)
+		}
+		reportRegistration(notices, current, r.Node)
+	}
+	if kept := inherited.Only(settings.Saved.Has); len(kept) > 0 {
 		fmt.Fprintln(notices, "Using the saved settings", kept)
 	}
-	changes := settings.Changes(open, open, inherited)
-	if len(changes) > 0 {
-		fmt.Fprintln(notices, "No longer using", open.Only(func(name string) bool { return slices.Contains(changes.Names(), name) }))
+	if changes := settings.Changes(open, open, inherited); len(changes) > 0 {
+		fmt.Fprintln(notices, "No longer using", open.Only(changes.Has))
 	}
-	if cluster := config.PeekCluster(c.Layout); cluster.ID != "" || cluster.Server != "" {
-		reportRegistration(notices, current, c.Node)
-	}
-	return current, nil
+	return r.Config, current, checkStart(cmd.Context(), r.Config)
 }
 
 // reportRegistration warns about changed taints and removed labels. Like the kubelet, proa does not apply these changes
@@ -157,12 +164,12 @@ func reportRegistration(w io.Writer, current settings.Values, node config.Node) 
 
 // secretsFlag adds the hidden flag that passes the file of secret settings to a background server.
 func secretsFlag(f *pflag.FlagSet) {
-	f.Func(settings.SecretsFlag, "file with the flags that contain credentials", func(path string) error {
-		secrets, err := settings.Load(path)
+	f.Func(persist.SecretsFlag, "file with the flags that contain credentials", func(path string) error {
+		secrets, err := persist.Load(path)
 		if err == nil && secrets == nil {
 			return errors.New("the file is missing; `proa up` writes it again")
 		}
 		return errors.Join(err, secrets.Fill(f))
 	})
-	f.Lookup(settings.SecretsFlag).Hidden = true
+	f.Lookup(persist.SecretsFlag).Hidden = true
 }

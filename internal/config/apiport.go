@@ -6,10 +6,11 @@ import (
 	"os"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 // DefaultAPIPort is the port that Kubernetes API servers usually have.
-const DefaultAPIPort = 6443
+const DefaultAPIPort = settings.DefaultAPIPort
 
 // PeekCluster returns whatever can be decoded from cluster.json, without validating it. The result
 // is zero before the first start.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 func TestAPIPortSelection(t *testing.T) {
@@ -14,11 +15,11 @@ func TestAPIPortSelection(t *testing.T) {
 		want   int
 	}{
 		{"", Config{}, DefaultAPIPort},
-		{"", Config{APIPort: 7}, 7},
+		{"", Config{Settings: settings.Settings{APIPort: 7}}, 7},
 		{`{"apiPort": 8}`, Config{}, 8},
-		{`{"apiPort": 8}`, Config{APIPort: 7}, 7},
+		{`{"apiPort": 8}`, Config{Settings: settings.Settings{APIPort: 7}}, 7},
 		{`{"server": "https://a"}`, Config{}, 0},
-		{"", Config{Join: Join{Server: "https://a"}}, 0},
+		{"", Config{Settings: settings.Settings{Join: Join{Server: "https://a"}}}, 0},
 	} {
 		c.config.Layout = layout.Layout{Data: t.TempDir()}
 		if c.kept != "" {

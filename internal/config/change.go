@@ -1,45 +1,31 @@
 package config
 
 import (
-	"errors"
-	"fmt"
-	"math"
-	"slices"
-
-	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
-// Validate returns an error for flags that are invalid in any cluster.
-func (c Config) Validate() error {
-	if c.APIPort < 0 || c.APIPort > math.MaxUint16 {
-		return fmt.Errorf("--api-port %d: must be between 1 and %d", c.APIPort, math.MaxUint16)
+// Recorded returns the settings that cluster.json stores, except for those that have their defaults.
+func (c Cluster) Recorded() settings.Values {
+	s := settings.Settings{APIPort: c.APIPort, Node: Node{Name: c.Node}, CRISocket: c.Runtime, CNI: c.CNI, Network: c.Network.flags()}
+	if c.Etcd != nil {
+		s.Etcd = *c.Etcd
 	}
-	if c.Node.Name != "" {
-		if _, err := nodeName(c.Node.Name); err != nil {
-			return err
-		}
+	if c.Ranges.Service.IsValid() {
+		s.ClusterCIDRs, s.ServiceCIDRs = c.Ranges.Clusters(), c.Ranges.Services()
 	}
-	if _, err := podnet.RangesOf(c.ClusterCIDRs, nil); err != nil {
-		return err
-	}
-	_, err := Network{}.with(c.Network)
-	return err
+	return s.Values().Only(settings.Recorded.Has)
 }
 
-// CheckRestart returns an error if the cluster cannot restart with the requested flags while its pods keep running.
-func (c Cluster) CheckRestart(want Config) error {
+// CheckRestart returns an error if the cluster cannot restart with the wanted settings while its pods keep running.
+// saved holds the running server's Saved settings.
+func (c Cluster) CheckRestart(saved settings.Values, want Config) error {
 	if _, err := c.with(want); err != nil {
 		return err
 	}
-	runtime := RuntimeSocket(want.CRISocket, c.Runtime)
-	cni, err := ResolveCNI(want.CNI, c.CNI, runtime)
-	if err != nil {
+	if _, err := ResolveCNI(want.CNI, c.CNI, RuntimeSocket(want.CRISocket, c.Runtime)); err != nil {
 		return err
 	}
-	if runtime != c.Runtime || cni.ConfDir != c.CNI.ConfDir || !slices.Equal(cni.PluginDirs, c.CNI.PluginDirs) {
-		return errors.New("running pods cannot move to another container runtime or network plugin: run `proa down` first")
-	}
-	return nil
+	return settings.CheckChanges(saved.With(c.Recorded()), want.Values(), true)
 }
 
 // RevertFlags restores the fields that the flags of a failed start may have changed.

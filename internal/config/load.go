@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"reflect"
-	"slices"
 	"syscall"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
@@ -19,10 +18,7 @@ import (
 // address ranges that do not overlap the ranges of the other clusters.
 func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 	// Compute the network settings for a new cluster. An existing cluster starts from its saved settings instead.
-	network, err := Network{}.with(want.Network)
-	if err != nil {
-		return Cluster{}, err
-	}
+	network := Network{}.with(want.Network)
 	path := want.Layout.Cluster()
 	c, err := ReadCluster(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,16 +42,8 @@ func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 // with returns a copy of c with the requested flags applied. It fails if a flag would change an immutable setting.
 func (c Cluster) with(want Config) (Cluster, error) {
 	c.Mark = layout.CurrentMark()
-	if name := want.Node.Name; name != "" && name != c.Node {
-		return Cluster{}, fmt.Errorf("cannot rename node %s to %s: pods are bound to the node by name", c.Node, name)
-	}
-	for _, r := range []struct {
-		flag, advice string
-		want, has    []netip.Prefix
-	}{{"--cluster-cidr", "; `proa pod-cidr add` adds a range", want.ClusterCIDRs, c.Ranges.Clusters()}, {"--service-cidr", "", want.ServiceCIDRs, c.Ranges.Services()}} {
-		if len(r.want) > 0 && !slices.Equal(r.want, r.has) {
-			return Cluster{}, fmt.Errorf("%s %s: the cluster already uses %s, which cannot be changed because existing objects use these addresses%s", r.flag, podnet.Join(r.want), podnet.Join(r.has), r.advice)
-		}
+	if err := settings.CheckChanges(c.Recorded(), want.Values().Only(settings.Recorded.Has), false); err != nil {
+		return Cluster{}, err
 	}
 	switch {
 	// Ignore --server if this host is already one of the cluster's servers. The flag is present when the host rejoins,
@@ -76,9 +64,8 @@ func (c Cluster) with(want Config) (Cluster, error) {
 		}
 		c.Etcd = &want.Etcd
 	}
-	var err error
-	c.Network, err = c.Network.with(want.Network)
-	return c, err
+	c.Network = c.Network.with(want.Network)
+	return c, nil
 }
 
 // apply applies the requested flags to c, and saves the result if anything changed.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"strconv"
 )
 
@@ -11,31 +10,24 @@ type Network struct {
 	RequireEncryption bool `json:"requireEncryption,omitempty"`
 }
 
-// NetworkFlags holds the flags that override the Network settings. An empty value keeps the saved setting.
-type NetworkFlags struct {
-	PodMTU     string // a number, or "auto"
-	Encryption string // "required" or "auto"
+// with returns the settings with the flags applied.
+func (n Network) with(flags NetworkFlags) Network {
+	if flags.PodMTU != "" {
+		n.PodMTU, _ = strconv.Atoi(flags.PodMTU) // 0 for "auto"
+	}
+	if flags.Encryption != "" {
+		n.RequireEncryption = flags.Encryption == "required"
+	}
+	return n
 }
 
-// with returns the settings with the flags applied. It only accepts an MTU that works for both IPv4 and IPv6, because a
-// joining node does not know the cluster's IP families yet.
-func (n Network) with(flags NetworkFlags) (Network, error) {
-	const auto, minMTU, maxMTU = "auto", 1280, 65535
-	switch mtu, err := strconv.Atoi(flags.PodMTU); {
-	case flags.PodMTU == "":
-	case flags.PodMTU == auto:
-		n.PodMTU = 0
-	case err != nil || mtu < minMTU || mtu > maxMTU:
-		return n, fmt.Errorf("--pod-mtu %s: must be %q or a number between %d and %d", flags.PodMTU, auto, minMTU, maxMTU)
-	default:
-		n.PodMTU = mtu
+// flags returns the settings that differ from the defaults.
+func (n Network) flags() (flags NetworkFlags) {
+	if n.PodMTU != 0 {
+		flags.PodMTU = strconv.Itoa(n.PodMTU)
 	}
-	switch flags.Encryption {
-	case "":
-	case auto, "required":
-		n.RequireEncryption = flags.Encryption != auto
-	default:
-		return n, fmt.Errorf(`--pod-encryption %s: must be "required" or %q`, flags.Encryption, auto)
+	if n.RequireEncryption {
+		flags.Encryption = "required"
 	}
-	return n, nil
+	return flags
 }

@@ -11,13 +11,8 @@ func TestNetworkSettingsStayUntilAFlagChangesThem(t *testing.T) {
 		{Encryption: "auto"}:     {PodMTU: 1400},
 		{Encryption: "required"}: saved,
 	} {
-		if got, err := saved.with(flags); err != nil || got != want {
-			t.Errorf("%+v: %+v, %v", flags, got, err)
-		}
-	}
-	for _, flags := range []NetworkFlags{{PodMTU: "0"}, {PodMTU: "70000"}, {PodMTU: "big"}, {Encryption: "yes"}} {
-		if _, err := saved.with(flags); err == nil {
-			t.Errorf("%+v is accepted", flags)
+		if got := saved.with(flags); got != want {
+			t.Errorf("%+v: %+v", flags, got)
 		}
 	}
 }

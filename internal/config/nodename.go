@@ -11,6 +11,14 @@ import (
 // maxNodeName is the maximum length of a node name, which must also be a valid label value.
 const maxNodeName = validation.LabelValueMaxLength
 
+// CheckNodeName returns an error if name is neither empty nor valid for a node.
+func CheckNodeName(name string) (err error) {
+	if name != "" {
+		_, err = nodeName(name)
+	}
+	return err
+}
+
 // nodeName validates and returns the requested name. If the name is empty, it is derived from the hostname.
 func nodeName(wanted string) (string, error) {
 	if wanted != "" {

@@ -256,7 +256,7 @@ func TestSnapshotRetention(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "snapshots")
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := Schedule{
-		Dir: dir, Interval: Interval, Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler),
+		Dir: dir, Interval: 6 * time.Hour, Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler),
 		Write: func(_ context.Context, path string) error { return os.WriteFile(path, nil, 0o600) },
 	}
 	for range 100 {
@@ -273,7 +273,7 @@ func TestSnapshotRetention(t *testing.T) {
 	if err != nil || len(all) != keepRecent+keepDays {
 		t.Fatalf("%d snapshots, %v", len(all), err)
 	}
-	if newest, oldest := now.Sub(all[0].Created), now.Sub(all[len(all)-1].Created); newest != Interval || oldest < 5*24*time.Hour {
+	if newest, oldest := now.Sub(all[0].Created), now.Sub(all[len(all)-1].Created); newest != 6*time.Hour || oldest < 5*24*time.Hour {
 		t.Errorf("the newest is %v old, the oldest %v", newest, oldest)
 	}
 }

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/config/persist"
 )
 
 func TestRestoreBringsBackPortableFlags(t *testing.T) {
 	from, file := testLayout(t), filepath.Join(t.TempDir(), "backup")
 	fill(t, from)
-	write(t, settings.Path(from), `{"registry":["true"],"node-ip":["192.0.2.1"],"manifest-url":["s3cret"],"encryption-provider-config":["/e"]}`)
+	write(t, persist.Path(from), `{"registry":["true"],"node-ip":["192.0.2.1"],"manifest-url":["s3cret"],"encryption-provider-config":["/e"]}`)
 	if _, err := WriteFile(file, func(w io.Writer) error { return Write(t.Context(), w, source(from)) }); err != nil {
 		t.Fatal(err)
 	}
@@ -26,13 +26,13 @@ func TestRestoreBringsBackPortableFlags(t *testing.T) {
 	} {
 		to := testLayout(t)
 		if tc.own != "" {
-			write(t, settings.Path(to), tc.own)
+			write(t, persist.Path(to), tc.own)
 		}
 		result, err := restore(to, file, tc.settingsOnly)
 		if err != nil || result.MissingFlags.String() != tc.missing || strings.Join(result.Info.Flags["manifest-url"], "") == "s3cret" {
 			t.Errorf("%s: got %+v, %v", name, result, err)
 		}
-		if saved, err := settings.Load(settings.Path(to)); err != nil || saved.String() != tc.saved {
+		if saved, err := persist.Load(persist.Path(to)); err != nil || saved.String() != tc.saved {
 			t.Errorf("%s: saved %v, %v; want %s", name, saved, err, tc.saved)
 		}
 	}

@@ -14,8 +14,10 @@ import (
 
 // Live takes backups of a running server or agent.
 type Live struct {
-	Config  *config.Config
+	Layout  layout.Layout
 	Cluster *config.Cluster
+	// EncryptionFile returns the path of the EncryptionConfiguration, or "".
+	EncryptionFile func() (string, error)
 	// Ready returns an error while the server is starting.
 	Ready func() error
 	// Servers returns the addresses of the cluster's servers.
@@ -32,17 +34,17 @@ func (s Live) Write(ctx context.Context, w io.Writer, volumes bool) error {
 		return fmt.Errorf("this host is an agent of the cluster at %s: run `proa backup` on a server, or add --volumes to back up this node's volumes", s.Cluster.Server)
 	case s.Cluster.Etcd != nil:
 		return fmt.Errorf("the cluster's state is in the external etcd at %v: back it up with `etcdctl snapshot save`, and copy the keys and settings from %s (pki, cluster.json, *.yaml)",
-			s.Cluster.Etcd.Endpoints, s.Config.Layout.Data)
+			s.Cluster.Etcd.Endpoints, s.Layout.Data)
 	}
 	if err := s.Ready(); err != nil {
 		return err
 	}
-	encryption, err := s.Config.EncryptionFile()
+	encryption, err := s.EncryptionFile()
 	if err != nil {
 		return err
 	}
 	return Write(ctx, w, Source{
-		Layout: s.Config.Layout, EncryptionFile: encryption,
+		Layout: s.Layout, EncryptionFile: encryption,
 		Info: Info{
 			Format: layout.Format, Version: version.Proa, Cluster: s.Cluster.ID, Node: s.Cluster.Node, Created: time.Now().UTC(), Volumes: volumes,
 			Servers: s.Servers(),
@@ -53,15 +55,15 @@ func (s Live) Write(ctx context.Context, w io.Writer, volumes bool) error {
 
 // WriteVolumes writes a backup of this node's volumes to w.
 func (s Live) WriteVolumes(ctx context.Context, w io.Writer) error {
-	return WriteVolumes(ctx, w, s.Config.Layout, Info{
+	return WriteVolumes(ctx, w, s.Layout, Info{
 		Format: layout.Format, Version: version.Proa, Cluster: s.Cluster.ID, Node: s.Cluster.Node, Created: time.Now().UTC(),
 	})
 }
 
 // Schedule returns the schedule of the cluster's snapshots.
-func (s Live) Schedule(log *slog.Logger) Schedule {
+func (s Live) Schedule(interval time.Duration, log *slog.Logger) Schedule {
 	return Schedule{
-		Dir: s.Config.Layout.Snapshots(), Interval: s.Config.SnapshotInterval, Foreign: s.Config.Layout.Predates, Now: time.Now, Log: log,
+		Dir: s.Layout.Snapshots(), Interval: interval, Foreign: s.Layout.Predates, Now: time.Now, Log: log,
 		Write: func(ctx context.Context, path string) error {
 			_, err := WriteFile(path, func(w io.Writer) error { return s.Write(ctx, w, false) })
 			return err

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// Interval is the default time between two scheduled snapshots.
-	Interval = 6 * time.Hour
 	// The retention policy keeps the 4 newest snapshots, plus one older snapshot per day (the day's last) for 5 days.
 	keepRecent, keepDays = 4, 5
 

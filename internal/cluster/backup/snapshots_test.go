@@ -10,7 +10,7 @@ import (
 func TestSnapshotsAfterTheClockWasSetBack(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := Schedule{
-		Dir: t.TempDir(), Interval: Interval, Now: func() time.Time { return now },
+		Dir: t.TempDir(), Interval: 6 * time.Hour, Now: func() time.Time { return now },
 		Write: func(_ context.Context, path string) error { return os.WriteFile(path, nil, 0o600) },
 	}
 	const kept = keepRecent + keepDays

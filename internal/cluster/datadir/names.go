@@ -1,13 +1,12 @@
 package datadir
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -19,20 +18,10 @@ const (
 
 	// namedSuffix is appended to the default data directory to form the parent directory of named clusters.
 	namedSuffix = ".d"
-	// maxName is the maximum length of a cluster name. It keeps the paths of a rootless cluster's sockets within the
-	// kernel's limit of 107 bytes.
-	maxName = 32
 )
 
-var validName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
-
 // CheckName returns an error if name is not a valid cluster name.
-func CheckName(name string) error {
-	if len(name) > maxName || !validName.MatchString(name) {
-		return fmt.Errorf("%q is not a valid cluster name: use 1 to %d lowercase letters, digits and hyphens, starting and ending with a letter or digit", name, maxName)
-	}
-	return nil
-}
+func CheckName(name string) error { return settings.CheckClusterName(name) }
 
 // Parents returns the directories that contain named clusters. New clusters are created in the first directory.
 func Parents() []string {

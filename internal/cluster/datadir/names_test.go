@@ -22,12 +22,12 @@ func asUser(t *testing.T) string {
 }
 
 func TestNamesCannotLeaveTheirDirectory(t *testing.T) {
-	for _, name := range []string{"", ".", "..", "../x", "a/b", "/a", "Dev", "-a", "a-", "a b", "a.b", "a\n", "é", strings.Repeat("a", maxName+1)} {
+	for _, name := range []string{"", ".", "..", "../x", "a/b", "/a", "Dev", "-a", "a-", "a b", "a.b", "a\n", "é", strings.Repeat("a", 33)} {
 		if CheckName(name) == nil {
 			t.Errorf("%q is accepted", name)
 		}
 	}
-	for _, name := range []string{"a", "7", "dev-2", DefaultName, strings.Repeat("a", maxName)} {
+	for _, name := range []string{"a", "7", "dev-2", DefaultName, strings.Repeat("a", 32)} {
 		if err := CheckName(name); err != nil {
 			t.Error(err)
 		}

@@ -21,7 +21,7 @@ func TestServicesAndNodesAreExemptFromTheProxy(t *testing.T) {
 	if err := (httpproxy.Settings{HTTPS: "proxy.example:3128", NoProxy: "intranet.example"}).Save(path); err != nil {
 		t.Fatal(err)
 	}
-	source, err := SetUpProxy(c, config.Cluster{
+	source, err := SetUpProxy(c.Layout, "", config.Cluster{
 		Server: "https://server.example:6443",
 		Ranges: podnet.Ranges{Cluster: netip.MustParsePrefix("198.18.0.0/16"), Service: netip.MustParsePrefix("198.19.0.0/16")},
 	})

@@ -11,24 +11,27 @@ import (
 	"github.com/proa-project/proa/internal/network/cni"
 )
 
-// SelectRuntime resolves the container runtime and the CNI plugins in c, and saves the choice in
-// cluster.json. fromFile is the endpoint in the kubelet configuration.
-func SelectRuntime(c *config.Config, saved *config.Cluster, fromFile string) (err error) {
-	c.CRISocket = config.RuntimeSocket(c.CRISocket, fromFile, saved.Runtime)
-	if c.CNI, err = config.ResolveCNI(c.CNI, saved.CNI, c.CRISocket); err != nil {
+// SelectRuntime resolves the container runtime and the CNI plugins, and records the choice in saved and in cluster.json.
+// An empty endpoint or CNI configuration keeps the previous one.
+func SelectRuntime(l layout.Layout, saved *config.Cluster, endpoint string, plugins config.CNI) (err error) {
+	endpoint = config.RuntimeSocket(endpoint, saved.Runtime)
+	if saved.Template != "" { // a copy uses the built-in runtime, regardless of the template's kubelet.yaml
+		endpoint = ""
+	}
+	if plugins, err = config.ResolveCNI(plugins, saved.CNI, endpoint); err != nil {
 		return err
 	}
-	if c.CRISocket == saved.Runtime && reflect.DeepEqual(c.CNI, saved.CNI) {
+	if endpoint == saved.Runtime && reflect.DeepEqual(plugins, saved.CNI) {
 		return nil
 	}
-	if err := checkNoPods(c.Layout, saved.CNI, c.CNI); err != nil {
+	if err := checkNoPods(l, saved.CNI, plugins); err != nil {
 		return err
 	}
-	saved.Runtime, saved.CNI = c.CRISocket, c.CNI
-	if _, err := os.Stat(c.Layout.Cluster()); err != nil {
+	saved.Runtime, saved.CNI = endpoint, plugins
+	if _, err := os.Stat(l.Cluster()); err != nil {
 		return nil // the node has not joined yet; the choice is saved when it joins
 	}
-	return saved.Save(c.Layout.Cluster())
+	return saved.Save(l.Cluster())
 }
 
 // checkNoPods rejects a switch between the built-in network and CNI plugins while pods are still attached, because the

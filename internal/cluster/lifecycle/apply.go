@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
 )
@@ -26,16 +27,16 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	if err := checkRequest(ctx, c); err != nil {
 		return control.Status{}, err
 	}
-	if c.Registries == nil {
+	if c.Registries == "" {
 		return apply(ctx, progress, c, args)
 	}
-	previous, err := settings.ReplaceRegistries(c.Layout, *c.Registries)
+	previous, err := persist.ReplaceRegistries(c.Layout, persist.RegistriesFile(c.Registries))
 	if err != nil {
 		return control.Status{}, err
 	}
 	status, err := apply(ctx, progress, c, args)
 	if err != nil {
-		_, revertErr := settings.ReplaceRegistries(c.Layout, previous)
+		_, revertErr := persist.ReplaceRegistries(c.Layout, previous)
 		err = errors.Join(err, revertErr)
 	}
 	return status, err
@@ -43,7 +44,7 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 
 // apply starts or restarts the server as necessary, and saves its settings.
 func apply(ctx context.Context, progress io.Writer, c config.Config, args []string) (status control.Status, err error) {
-	wanted, parsed := settings.ParseCommand(c.Layout, args)
+	wanted, parsed := persist.ParseCommand(c.Layout, args)
 	running, managed := findManaged(ctx, c.Layout)
 	var changes settings.Values
 	if running != nil && parsed {
@@ -64,7 +65,7 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 		awaitAddonRemoval(ctx, progress, c.Layout)
 	}
 	reportDifference(progress, c.Layout, status, wanted.Flags)
-	if managed && parsed && c.Parent == 0 {
+	if managed && parsed && !c.Ephemeral {
 		saveSettings(progress, c.Layout, wanted)
 	}
 	return status, nil
@@ -83,7 +84,7 @@ func Revert(ctx context.Context, progress io.Writer, l layout.Layout, name strin
 }
 
 // changesFor returns the settings for which the server must restart.
-func (s *managedServer) changesFor(c config.Config, wanted settings.Command) settings.Values {
+func (s *managedServer) changesFor(c config.Config, wanted persist.Command) settings.Values {
 	flags := wanted.Flags
 	if wanted.Name == "agent" { // for an agent, omitted flags keep their current values
 		flags = s.command.Flags.With(flags)
@@ -95,7 +96,7 @@ func (s *managedServer) changesFor(c config.Config, wanted settings.Command) set
 func (s *managedServer) replace(ctx context.Context, progress io.Writer, c config.Config, args []string, changes settings.Values) (control.Status, error) {
 	cluster, err := config.ReadCluster(c.Layout.Cluster())
 	if err == nil {
-		err = cluster.CheckRestart(c)
+		err = cluster.CheckRestart(s.command.Flags.Only(settings.Saved.Has), c)
 	}
 	if err != nil {
 		return control.Status{}, fmt.Errorf("%w\nNothing was changed", err)
@@ -111,7 +112,7 @@ func (s *managedServer) replace(ctx context.Context, progress io.Writer, c confi
 		return status, nil
 	}
 	fmt.Fprintln(progress, "That failed; restoring the previous settings")
-	previous := config.Config{Layout: c.Layout, NoService: c.NoService}
+	previous := config.Config{Layout: c.Layout, Settings: settings.Settings{NoService: c.NoService}}
 	if _, restoreErr := startUntilStable(uninterrupted, progress, previous, s.command.Arguments(c.Layout), s.env); restoreErr != nil {
 		return status, fmt.Errorf("%w\nThe server does not start with its previous settings either, though pods keep running: %w", err, restoreErr)
 	}

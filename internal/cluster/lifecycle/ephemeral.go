@@ -28,17 +28,18 @@ import (
 
 // StartEphemeral creates the data directory of an ephemeral cluster, and calls start to run its server in the
 // background. The cluster is deleted if start fails.
-func StartEphemeral(ctx context.Context, progress io.Writer, c config.Config, start RunFunc) error {
-	l, err := createEphemeral(ctx, progress, &c)
+func StartEphemeral(ctx context.Context, progress io.Writer, c config.Config, start func(ctx context.Context, c config.Config, parent int) error) error {
+	l, err := createEphemeral(ctx, progress, c)
 	if err != nil {
 		return err
 	}
 	defer l.file.Close()
+	c.Layout = l.Layout
 	// Stop when the server does, rather than write to a directory that it has deleted.
-	starting, cancel, err := process.UntilExit(ctx, c.Parent)
+	starting, cancel, err := process.UntilExit(ctx, l.Caller.PID)
 	if err == nil {
 		defer cancel()
-		err = start(starting, c)
+		err = start(starting, c, l.Caller.PID)
 	}
 	if err == nil {
 		return nil
@@ -47,9 +48,9 @@ func StartEphemeral(ctx context.Context, progress io.Writer, c config.Config, st
 	return errors.Join(err, stopServer(ctx, c.Layout), l.takeOver(ctx))
 }
 
-// createEphemeral creates the lease and the in-memory data directory of an ephemeral cluster. It stores the caller's
-// PID in c.Parent; the cluster is deleted when that process exits.
-func createEphemeral(ctx context.Context, progress io.Writer, c *config.Config) (*lease, error) {
+// createEphemeral creates the lease and the in-memory data directory of an ephemeral cluster. The lease names that
+// directory, and the caller whose exit deletes it.
+func createEphemeral(ctx context.Context, progress io.Writer, c config.Config) (*lease, error) {
 	if os.Geteuid() != 0 && !c.APIOnly {
 		return nil, fmt.Errorf("%w; or run the API without a node: --api-only", process.ErrNotRoot)
 	}
@@ -66,26 +67,25 @@ func createEphemeral(ctx context.Context, progress io.Writer, c *config.Config) 
 	if err := cmp.Or(ctx.Err(), err, checkEmpty(dir)); err != nil {
 		return nil, fmt.Errorf("data directory for --ephemeral: %w", err)
 	}
-	l := newLease(*c, caller.PID)
+	l := newLease(c, caller.PID)
 	if err := l.create(leasePath(c.Layout)); err != nil {
 		return nil, fmt.Errorf("register the ephemeral cluster in %s: %w", dir, err)
 	}
 	if err = mkdir(dir, 0o700); err == nil {
-		err = mountData(*c)
+		err = mountData(c)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory for --ephemeral: %w", err), l.remove(), l.file.Close())
 	}
-	c.Parent, c.NoService = caller.PID, true
 	fmt.Fprintf(progress, "the cluster in %s stops when process %d (%s) exits\n", dir, caller.PID, caller.Name)
 	return l, nil
 }
 
 // joinEphemeral takes the lease for a server that was given its parent. If that was not done by `proa up`, there is no
 // lease and no tmpfs yet, and the data stays on disk.
-func joinEphemeral(c config.Config) (*lease, error) {
-	l, err := joinLease(leasePath(c.Layout), c.Parent)
-	if !errors.Is(err, fs.ErrNotExist) || !identify(c.Parent).isRunning() {
+func joinEphemeral(c config.Config, parent int) (*lease, error) {
+	l, err := joinLease(leasePath(c.Layout), parent)
+	if !errors.Is(err, fs.ErrNotExist) || !identify(parent).isRunning() {
 		return l, err
 	}
 	if err := checkEmpty(c.Layout.Data); err != nil {
@@ -94,7 +94,7 @@ func joinEphemeral(c config.Config) (*lease, error) {
 	if err := markOnDisk(c.Layout); err != nil {
 		return nil, err
 	}
-	l = newLease(c, c.Parent)
+	l = newLease(c, parent)
 	return l, l.create(leasePath(c.Layout))
 }
 
@@ -137,39 +137,45 @@ func checkEmpty(dir string) error {
 	return err
 }
 
-// ServeEphemeral runs an ephemeral cluster in the foreground. When run directly rather than by `proa up`, it prints the
-// kubeconfig once the cluster is ready, and then closes standard output.
-func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
+// Parent describes the process whose exit deletes an ephemeral cluster.
+type Parent struct {
+	PID int // 0 selects the caller of this process
+	// ReadsKubeconfig requests the kubeconfig on standard output, which is then closed, once the cluster is ready.
+	ReadsKubeconfig bool
+}
+
+// ServeEphemeral runs an ephemeral cluster in the foreground.
+func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, parent Parent, run config.RunFunc) error {
 	// Pipes to the parent break when it exits. With a SIGPIPE handler, writes to them fail instead of killing this
 	// process, so it can still delete the cluster.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
-	prints := c.Ephemeral && (c.Kubeconfig == "" || c.Kubeconfig == "-")
 	var l *lease
 	var err error
-	if c.Parent == 0 {
-		l, err = createEphemeral(ctx, progress, &c)
+	if parent.PID == 0 {
+		l, err = createEphemeral(ctx, progress, c)
 	} else {
-		l, err = joinEphemeral(c)
+		l, err = joinEphemeral(c, parent.PID)
 	}
 	if err != nil {
 		return err
 	}
 	defer l.file.Close()
-	if err := enterCopy(ctx, progress, c, "--data-dir="+c.Layout.Data, fmt.Sprintf("--%s=%d", ParentFlag, c.Parent)); err != nil {
+	c.Layout = l.Layout
+	if err := enterCopy(ctx, progress, c, "--data-dir="+c.Layout.Data, fmt.Sprintf("--%s=%d", ParentFlag, l.Caller.PID)); err != nil {
 		return errors.Join(err, l.deleteCluster(context.WithoutCancel(ctx)))
 	}
-	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
-		report := c.Ready
-		c.Ready = func() {
+	return Foreground(ctx, c, func(ctx context.Context, c config.Config, hooks config.Hooks) error {
+		report := hooks.Ready
+		hooks.Ready = func() {
 			report()
-			if !prints {
+			if !parent.ReadsKubeconfig {
 				return
 			}
-			if err := errors.Join(template.AwaitPods(ctx, progress, c.Layout), userconfig.Print(ctx, os.Stdout, c), closeOutput()); err != nil {
+			if err := errors.Join(template.AwaitPods(ctx, progress, c.Layout), userconfig.Print(ctx, os.Stdout, KubeconfigTarget(c)), closeOutput()); err != nil {
 				slog.Error("Failed to print the kubeconfig", "err", err)
 			}
 		}
-		return errors.Join(runEphemeral(ctx, c, run), l.deleteCluster(context.WithoutCancel(ctx)))
+		return errors.Join(runEphemeral(ctx, c, hooks, l.Caller.PID, run), l.deleteCluster(context.WithoutCancel(ctx)))
 	})
 }
 
@@ -185,23 +191,19 @@ func closeOutput() error {
 }
 
 // runEphemeral runs a server until its parent exits.
-func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error) {
-	ctx, cancel, err := process.UntilExit(ctx, c.Parent)
+func runEphemeral(ctx context.Context, c config.Config, hooks config.Hooks, parent int, run config.RunFunc) (err error) {
+	ctx, cancel, err := process.UntilExit(ctx, parent)
 	if err != nil {
 		return err
 	}
 	defer cancel()
 	if c.APIPort == 0 && !template.IsCopy(c.Layout) {
-		if c.Listener, err = net.Listen("tcp", listenAddress(c)); err != nil {
+		if hooks.Listener, err = net.Listen("tcp", listenAddress(c)); err != nil {
 			return err
 		}
-		c.APIPort = c.Listener.Addr().(*net.TCPAddr).Port
+		c = c.WithAPIPort(hooks.Listener.Addr().(*net.TCPAddr).Port)
 	}
-	// Avoid the default manifest directory, whose static pods belong to the host's persistent cluster.
-	if c.Node.ManifestPath == "" {
-		c.Node.ManifestPath = filepath.Join(c.Layout.Data, "manifests")
-	}
-	return template.Serve(ctx, c, run)
+	return template.Serve(ctx, c, hooks, run)
 }
 
 func listenAddress(c config.Config) string {

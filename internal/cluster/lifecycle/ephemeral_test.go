@@ -10,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -22,7 +23,9 @@ func TestSweep(t *testing.T) {
 	}
 	self, exited, elsewhere := identify(os.Getpid()), identify(os.Getpid()), processID{PID: 1 << 30, StartTime: 1, Namespaces: "other"}
 	exited.StartTime++
-	inMemory := func(l layout.Layout) error { return mountData(config.Config{Layout: l, APIOnly: true}) }
+	inMemory := func(l layout.Layout) error {
+		return mountData(config.Config{Layout: l, Settings: settings.Settings{APIOnly: true}})
+	}
 	for name, c := range map[string]struct {
 		caller, creator               processID
 		fill                          func(layout.Layout) error
@@ -107,7 +110,7 @@ func TestAParentDoesNotMakeExistingFilesDisposable(t *testing.T) {
 		if err := fill(l); err != nil {
 			t.Fatal(err)
 		}
-		_, err := joinEphemeral(config.Config{Layout: l, APIOnly: true, Parent: os.Getpid()})
+		_, err := joinEphemeral(config.Config{Layout: l, Settings: settings.Settings{APIOnly: true}}, os.Getpid())
 		if disposable, _ := isDisposable(l); err == nil || disposable {
 			t.Errorf("with %s: error %v, disposable %t", name, err, disposable)
 		}

@@ -17,16 +17,17 @@ import (
 )
 
 // Foreground runs a server and reports the progress of its start to its parent.
-func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
+func Foreground(ctx context.Context, c config.Config, run config.RunFunc) error {
 	report := startup.Reporter(c.Layout)
-	if config.APIPortOf(*c) == 0 {
+	if config.APIPortOf(c) == 0 {
 		// Notify systemd right away, so that the host's boot does not block on a remote control plane.
 		report("started")
 	}
-	c.Progress = func(stage string) { report("stage: " + stage) }
-	c.RenewKubeconfigs = func(ctx context.Context, all bool) error { return userconfig.Renew(ctx, *c, all) }
-	c.Ready = func() {
-		if err := userconfig.Share(ctx, *c); err != nil {
+	var hooks config.Hooks
+	hooks.Progress = func(stage string) { report("stage: " + stage) }
+	hooks.RenewKubeconfigs = func(ctx context.Context, all bool) error { return userconfig.Renew(ctx, KubeconfigTarget(c), all) }
+	hooks.Ready = func() {
+		if err := userconfig.Share(ctx, KubeconfigTarget(c)); err != nil {
 			slog.Error("Failed to add the cluster to the --kubeconfig file", "err", err)
 		}
 		report("ready")
@@ -35,7 +36,7 @@ func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 	if c.Join.Server != "" && !c.Layout.HoldsCluster() && !c.IsLocalNode() {
 		removeRemains = remainsOfJoin(c.Layout)
 	}
-	err := run(ctx, *c)
+	err := run(ctx, c, hooks)
 	removeRemains(context.WithoutCancel(ctx))
 	if err != nil {
 		report(startup.ErrorLine(err))
@@ -68,5 +69,7 @@ func remainsOfJoin(l layout.Layout) func(context.Context) {
 	}
 }
 
-// RunFunc runs a server in this process until ctx is cancelled.
-type RunFunc func(ctx context.Context, c config.Config) error
+// KubeconfigTarget returns the part of c that concerns users' kubeconfig files.
+func KubeconfigTarget(c config.Config) userconfig.Target {
+	return userconfig.Target{Layout: c.Layout, Kubeconfig: c.Kubeconfig, Ephemeral: c.Ephemeral}
+}

@@ -29,8 +29,8 @@ func TestStartupErrorIsNotTruncated(t *testing.T) {
 	t.Setenv(startup.FDEnv, fmt.Sprint(own))
 	reason := errors.New("first\nsecond")
 	go func() {
-		_ = Foreground(t.Context(), &config.Config{}, func(_ context.Context, c config.Config) error {
-			c.Progress("Starting")
+		_ = Foreground(t.Context(), config.Config{}, func(_ context.Context, _ config.Config, hooks config.Hooks) error {
+			hooks.Progress("Starting")
 			return reason
 		})
 	}()

@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
@@ -106,5 +107,5 @@ func argumentsOf(ctx context.Context, pid int, l layout.Layout) ([]string, error
 		}
 	}
 	current, err := Settings(ctx, l)
-	return settings.Command{Name: "server", Flags: current.Only(settings.IsSaved)}.Arguments(l), err
+	return persist.Command{Name: "server", Flags: current.Only(settings.Saved.Has)}.Arguments(l), err
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -176,7 +176,7 @@ func (p serverProcess) startCommand() string {
 		words[1] = "join"
 	}
 	for _, arg := range p.args[1:] {
-		if strings.HasPrefix(arg, "--"+settings.SecretsFlag) { // the secrets are already in the saved settings
+		if strings.HasPrefix(arg, "--"+persist.SecretsFlag) { // the secrets are already in the saved settings
 			continue
 		}
 		if strings.ContainsAny(arg, " \t\n'\"\\$`<>|&;()*?[]{}#~!") {

@@ -9,6 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -18,7 +19,7 @@ import (
 // missing only if this command could not restart the server, for example because it runs in the foreground.
 func reportDifference(w io.Writer, l layout.Layout, running control.Status, wanted settings.Values) {
 	args := process.Arguments(running.PID)
-	if command, ok := settings.ParseCommand(l, args[min(1, len(args)):]); ok {
+	if command, ok := persist.ParseCommand(l, args[min(1, len(args)):]); ok {
 		args = command.Arguments(l) // adds the secret flags, which are passed in a file
 	}
 	if unused := unusedFlags(args, settings.Changes(nil, recordedSettings(l), wanted)); len(unused) > 0 {

@@ -9,15 +9,15 @@ import (
 )
 
 // Serve runs the server of a persistent cluster in the foreground.
-func Serve(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
+func Serve(ctx context.Context, progress io.Writer, c config.Config, run config.RunFunc) error {
 	// enterCopy may re-execute this process, so call it before Foreground unsets the environment variables that the new
 	// process needs.
 	err := enterCopy(ctx, progress, c)
-	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
+	return Foreground(ctx, c, func(ctx context.Context, c config.Config, hooks config.Hooks) error {
 		if err != nil {
 			return err
 		}
-		return template.Serve(ctx, c, run)
+		return template.Serve(ctx, c, hooks, run)
 	})
 }
 

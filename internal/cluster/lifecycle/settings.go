@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -28,7 +29,7 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 	if !managed {
 		return recorded, nil
 	}
-	saved, err := settings.Load(settings.Path(l))
+	saved, err := persist.Load(persist.Path(l))
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, process.ErrNotRoot
@@ -39,10 +40,10 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 		// saving them, or if an older release started the server.
 		saved = saved.With(running.command.Flags)
 	case saved == nil: // older releases stored the flags only in the systemd unit
-		command, _ := settings.ParseCommand(l, service.For(l).Arguments())
+		command, _ := persist.ParseCommand(l, service.For(l).Arguments())
 		saved = command.Flags
 	}
-	return saved.Only(settings.IsSaved).With(recorded), err
+	return saved.Only(settings.Saved.Has).With(recorded), err
 }
 
 func hasStarted(ctx context.Context, l layout.Layout) bool {
@@ -51,7 +52,11 @@ func hasStarted(ctx context.Context, l layout.Layout) bool {
 }
 
 func recordedSettings(l layout.Layout) settings.Values {
-	return settings.Recorded(config.PeekCluster(l), addons.Installed(l.Addons()))
+	recorded := config.PeekCluster(l).Recorded()
+	if installed := addons.Installed(l.Addons()); len(installed) > 0 {
+		recorded["addons"] = installed
+	}
+	return recorded
 }
 
 const addonTimeout = 30 * time.Second
@@ -68,15 +73,15 @@ func awaitAddonRemoval(ctx context.Context, warnings io.Writer, l layout.Layout)
 }
 
 // saveSettings saves the flags of a server that has started. A failure is only a warning, because the cluster runs.
-func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command) {
-	flags := started.Flags.Only(settings.IsSaved)
+func saveSettings(warnings io.Writer, l layout.Layout, started persist.Command) {
+	flags := started.Flags.Only(settings.Saved.Has)
 	// Merge with the saved flags. This host may be a server that is rejoining its cluster, and it then still needs its
 	// control plane flags.
 	if started.Name == "agent" {
-		before, _ := settings.Load(settings.Path(l)) // Settings has already reported any error
+		before, _ := persist.Load(persist.Path(l)) // Settings has already reported any error
 		flags = before.With(flags)
 	}
-	if err := flags.Save(settings.Path(l)); err != nil {
+	if err := persist.Save(persist.Path(l), flags); err != nil {
 		fmt.Fprintln(warnings, "Warning: the settings are not saved for the next start:", err)
 	}
 }
@@ -84,12 +89,12 @@ func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command)
 // adoptSettings creates settings.json for a server started by an older release, which kept its flags only in the
 // process arguments and the systemd unit. It must be called before the server is stopped.
 func adoptSettings(ctx context.Context, l layout.Layout) {
-	if fspath.Exists(settings.Path(l)) || !l.HoldsCluster() {
+	if fspath.Exists(persist.Path(l)) || !l.HoldsCluster() {
 		return
 	}
 	current, err := Settings(ctx, l)
-	if flags := current.Only(settings.IsSaved); len(flags) > 0 {
-		err = flags.Save(settings.Path(l))
+	if flags := current.Only(settings.Saved.Has); len(flags) > 0 {
+		err = persist.Save(persist.Path(l), flags)
 	}
 	if err != nil {
 		slog.Warn("The settings are not saved for the next start", "err", err)
@@ -99,7 +104,7 @@ func adoptSettings(ctx context.Context, l layout.Layout) {
 // managedServer is a running server that `proa up` or `proa join` has started.
 type managedServer struct {
 	serverProcess
-	command settings.Command
+	command persist.Command
 	inUnit  bool
 }
 
@@ -111,7 +116,7 @@ func findManaged(ctx context.Context, l layout.Layout) (running *managedServer, 
 	if err != nil {
 		return nil, errors.Is(err, control.ErrNotRunning) && !unit.WrittenByUser()
 	}
-	command, ok := settings.ParseCommand(l, p.args)
+	command, ok := persist.ParseCommand(l, p.args)
 	inUnit := (unit.Available() || unit.ManagedElsewhere(ctx)) && unit.Runs(ctx, p.pid)
 	if !ok || unit.WrittenByUser() || !inUnit && p.checkDetached() != nil {
 		return nil, false

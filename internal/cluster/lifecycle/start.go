@@ -24,7 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -79,12 +79,12 @@ func launch(ctx context.Context, progress io.Writer, c config.Config, args, env 
 	if err := saveProxy(progress, c.Layout, false); err != nil {
 		return err
 	}
-	args, err := settings.HideSecrets(c.Layout, args)
+	args, err := persist.HideSecrets(c.Layout, args)
 	if err != nil {
 		return err
 	}
-	if unit := service.For(c.Layout); !c.NoService && (unit.Available() || unit.ManagedElsewhere(ctx)) {
-		return service.Start(ctx, progress, c, args)
+	if unit := service.For(c.Layout); !c.NoService && !c.Ephemeral && (unit.Available() || unit.ManagedElsewhere(ctx)) {
+		return service.Start(ctx, progress, c.Layout, args, c.Join.Token)
 	}
 	return startDetached(ctx, progress, c, args, env)
 }
@@ -118,7 +118,7 @@ func checkHost(w io.Writer, c config.Config) error {
 		return nil
 	}
 	fatal, port := false, config.APIPortOf(c)
-	if c.Parent != 0 || c.Layout.HoldsCluster() && config.PeekCluster(c.Layout).APIPort == 0 {
+	if c.Ephemeral || c.Layout.HoldsCluster() && config.PeekCluster(c.Layout).APIPort == 0 {
 		// Skip the port check unless --api-port is set. An ephemeral cluster can use any free port. An existing cluster
 		// without a saved port has a corrupt cluster.json, which the server will report.
 		port = c.APIPort
@@ -150,7 +150,7 @@ func startDetached(ctx context.Context, progress io.Writer, c config.Config, arg
 	defer stop()
 	if err := startup.Follow(progress, r); err != nil {
 		// For an ephemeral cluster, return the error without the log path, because the log is deleted on exit.
-		if c.Parent != 0 {
+		if c.Ephemeral {
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 			_ = cmd.Wait()
 			return err

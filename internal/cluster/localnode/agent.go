@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 const (
@@ -55,5 +56,5 @@ func ReadConfig(r io.Reader) (config.Config, error) {
 	if err := json.NewDecoder(r).Decode(&a); err != nil {
 		return config.Config{}, fmt.Errorf("read the configuration from the server: %w", err)
 	}
-	return config.Config{Layout: a.Layout, Owner: a.Owner, Join: config.Join{Server: a.Server}, Node: a.Node, Network: a.Network}, a.Proxy.Export()
+	return config.Config{Layout: a.Layout, Owner: a.Owner, Settings: settings.Settings{Join: config.Join{Server: a.Server}, Node: a.Node, Network: a.Network}}, a.Proxy.Export()
 }

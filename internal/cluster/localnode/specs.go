@@ -14,13 +14,14 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // MaxNodes limits the nodes on a host, including the server's.
-const MaxNodes = 32
+const MaxNodes = settings.MaxNodes
 
 // spec is the desired state of a node.
 type spec struct {

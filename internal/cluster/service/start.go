@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/startup"
-	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -20,18 +19,18 @@ import (
 
 // Start runs the server as a systemd service that is enabled at boot, and waits until its node is Ready or startup
 // fails.
-func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
-	if err := c.Layout.Make(); err != nil {
+func Start(ctx context.Context, progress io.Writer, l layout.Layout, args []string, joinToken string) error {
+	if err := l.Make(); err != nil {
 		return err
 	}
-	s := For(c.Layout)
+	s := For(l)
 	existed, previous := fspath.Exists(s.path()), s.Arguments()
-	if err := errors.Join(s.install(process.Executable(), args), s.writeEnvironment(c.Join.Token)); err != nil {
+	if err := errors.Join(s.install(process.Executable(), args), s.writeEnvironment(joinToken)); err != nil {
 		return err
 	}
 	err := s.follow(ctx, progress, "start")
 	ctx = context.WithoutCancel(ctx)
-	if c.Join.Token != "" { // remove the join token, which only the first start needs
+	if joinToken != "" { // remove the join token, which only the first start needs
 		err = errors.Join(err, s.writeEnvironment(""))
 	}
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -27,10 +28,10 @@ func TestRejectsSharedState(t *testing.T) {
 		{template: config.Cluster{CNI: cni}, want: "CNI plugins"},
 		{template: config.Cluster{Server: "https://127.0.0.1:1"}, want: "an agent"},
 		{template: config.Cluster{EtcdPort: 2380}, want: "other servers"},
-		{flags: config.Config{Etcd: external}, want: "--etcd-servers"},
-		{flags: config.Config{CRISocket: socket}, want: "--container-runtime-endpoint"},
-		{flags: config.Config{CNI: cni}, want: "--cni-conf-dir"},
-		{flags: config.Config{Nodes: 2}, want: "--nodes"},
+		{flags: config.Config{Settings: settings.Settings{Etcd: external}}, want: "--etcd-servers"},
+		{flags: config.Config{Settings: settings.Settings{CRISocket: socket}}, want: "--container-runtime-endpoint"},
+		{flags: config.Config{Settings: settings.Settings{CNI: cni}}, want: "--cni-conf-dir"},
+		{flags: config.Config{Settings: settings.Settings{Nodes: 2}}, want: "--nodes"},
 	} {
 		from := layout.Layout{Data: t.TempDir()}
 		c.template.Mark, c.template.ID, c.template.Node, c.template.APIPort = layout.CurrentMark(), "A", "own", config.DefaultAPIPort

@@ -5,17 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
-
-// inheritedFlags are the flags that a copied cluster inherits from its source, because they affect whether its pods can
-// run. Most other flags refer to ports or files that belong to the source cluster.
-var inheritedFlags = []string{"controllers", "eviction-hard", "max-pods"}
 
 // Flags returns the flags that a copied cluster inherits from its source, or nil if the copy already has saved flags.
 // It returns an error for unprivileged and rootless callers, because running a copy requires root.
@@ -27,14 +23,14 @@ func Flags(c config.Config) (settings.Values, error) {
 		return nil, errors.New("--from: a copy runs in a network namespace that is attached to the host, which needs root: run the command with sudo")
 	}
 	from, err := locate(c.Template.From)
-	if err != nil || !from.HoldsCluster() || !c.Ephemeral && fspath.Exists(settings.Path(c.Layout)) {
+	if err != nil || !from.HoldsCluster() || !c.Ephemeral && fspath.Exists(persist.Path(c.Layout)) {
 		return nil, err
 	}
-	saved, err := settings.Load(settings.Path(from))
+	saved, err := persist.Load(persist.Path(from))
 	if err != nil {
 		return nil, fmt.Errorf("--from %s: %w", c.Template.From, err)
 	}
-	return saved.Only(func(name string) bool { return slices.Contains(inheritedFlags, name) }), nil
+	return saved.Only(settings.Inherited.Has), nil
 }
 
 // checkFlags rejects flags that could make a copied cluster share state with its source.

@@ -58,30 +58,30 @@ func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 
 // Serve runs the server and must be called after Enter. For a copied cluster, it also forwards the API port from the
 // host's loopback address into the cluster's network namespace, so that the same kubeconfig works in both.
-func Serve(ctx context.Context, c config.Config, run func(context.Context, config.Config) error) error {
+func Serve(ctx context.Context, c config.Config, hooks config.Hooks, run config.RunFunc) error {
 	if !IsCopy(c.Layout) {
-		return run(ctx, c)
+		return run(ctx, c, hooks)
 	}
 	e, err := enclave.Open(c.Layout)
 	if err := errors.Join(err, checkFlags(c)); err != nil {
 		return err
 	}
-	if c.Parent == 0 { // only a persistent cluster needs a fixed port; an ephemeral one takes any
-		c.APIPort = config.APIPortOf(c)
+	port := c.APIPort
+	if !c.Ephemeral { // only a persistent cluster needs a fixed port; an ephemeral one takes any
+		port = config.APIPortOf(c)
 	}
-	listener, err := e.ListenOnHost(ctx, "127.0.0.1:"+strconv.Itoa(c.APIPort))
+	listener, err := e.ListenOnHost(ctx, "127.0.0.1:"+strconv.Itoa(port))
 	if err != nil {
 		return fmt.Errorf("API server: %w; stop the process that uses the port, or name another port with --api-port", err)
 	}
-	c.APIPort = listener.Addr().(*net.TCPAddr).Port
-	if c.Listener, err = net.Listen("tcp", ":"+strconv.Itoa(c.APIPort)); err != nil {
+	port = listener.Addr().(*net.TCPAddr).Port
+	if hooks.Listener, err = net.Listen("tcp", ":"+strconv.Itoa(port)); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	c.CRISocket = "own" // use the built-in runtime, regardless of the template's kubelet.yaml
 	var relay sync.WaitGroup
 	defer relay.Wait()
 	relaying, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	relay.Go(func() { e.Forward(relaying, listener, listener.Addr().String()) })
-	return run(ctx, c)
+	return run(ctx, c.WithAPIPort(port), hooks)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -162,7 +162,7 @@ func (s *source) copyFiles(ctx context.Context, dir string, inBackup bool) error
 
 // copyEncryption copies the source cluster's --encryption-provider-config file, if any, to its default path in dir.
 func (s *source) copyEncryption(dir string) error {
-	saved, err := settings.Load(settings.Path(s.Layout))
+	saved, err := persist.Load(persist.Path(s.Layout))
 	paths := saved["encryption-provider-config"]
 	if len(paths) == 0 {
 		return err

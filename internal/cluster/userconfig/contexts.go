@@ -16,7 +16,6 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
-	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/credentials/users"
 	"github.com/proa-project/proa/internal/controlplane/pki"
@@ -25,9 +24,16 @@ import (
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
+// Target is a cluster, and the kubeconfig file that the user wants it in.
+type Target struct {
+	Layout     layout.Layout
+	Kubeconfig string // "" means the caller's file, and "-" standard output
+	Ephemeral  bool
+}
+
 // Configure adds the cluster's context to the file given by --kubeconfig, or else to the user's kubeconfig, and prints
 // how to use it.
-func Configure(ctx context.Context, out, progress io.Writer, c config.Config) error {
+func Configure(ctx context.Context, out, progress io.Writer, c Target) error {
 	own := c.Layout.Kubeconfig()
 	user, interactive := CallingUser()
 	if c.Kubeconfig != "" {
@@ -54,7 +60,7 @@ func Configure(ctx context.Context, out, progress io.Writer, c config.Config) er
 }
 
 // Print writes a kubeconfig for this host, with a new credential unless the cluster is ephemeral.
-func Print(ctx context.Context, out io.Writer, c config.Config) error {
+func Print(ctx context.Context, out io.Writer, c Target) error {
 	own, err := clientcmd.LoadFromFile(c.Layout.Kubeconfig())
 	if err != nil {
 		return fmt.Errorf("read kubeconfig: %w", err)
@@ -83,7 +89,7 @@ func clusterFile(path string) bool {
 
 // addContext puts the cluster into a kubeconfig file, and remembers the file and the caller, so that the server renews it
 // and `proa down --purge` finds it.
-func addContext(ctx context.Context, c config.Config, path string, unattended bool, owner kubeconfig.Owner) (string, error) {
+func addContext(ctx context.Context, c Target, path string, unattended bool, owner kubeconfig.Owner) (string, error) {
 	if err := trust.CheckTarget(path); err != nil { // before a credential is issued for it
 		return "", err
 	}
@@ -133,7 +139,7 @@ func rememberFile(l layout.Layout, path string) error {
 
 // Renew writes new certificates to the kubeconfig files that contain the cluster: to all, or to those that are due. It
 // skips files with a revoked credential.
-func Renew(ctx context.Context, c config.Config, all bool) error {
+func Renew(ctx context.Context, c Target, all bool) error {
 	paths, failed := Files(c.Layout)
 	failed = errors.Join(failed, c.Layout.TrustUsers()) // some may have run `proa up` since the server started
 	for _, path := range paths {
@@ -185,9 +191,9 @@ func RemoveContexts(ctx context.Context, out, progress io.Writer, l layout.Layou
 
 // Share adds the cluster to the --kubeconfig file, if that flag is set. It never replaces a revoked credential, because
 // it runs automatically in the server rather than at a user's request.
-func Share(ctx context.Context, c config.Config) error { return share(ctx, c, true) }
+func Share(ctx context.Context, c Target) error { return share(ctx, c, true) }
 
-func share(ctx context.Context, c config.Config, unattended bool) error {
+func share(ctx context.Context, c Target, unattended bool) error {
 	if c.Kubeconfig == "" || c.Kubeconfig == "-" || clusterFile(c.Kubeconfig) {
 		return nil
 	}

@@ -12,7 +12,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
-	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/trust"
@@ -53,7 +52,7 @@ func TestAccessOfSudoUser(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		l := ownFile(t, name)
 		clusters = append(clusters, l)
-		if err := Configure(t.Context(), &out, &out, config.Config{Layout: l}); err != nil {
+		if err := Configure(t.Context(), &out, &out, Target{Layout: l}); err != nil {
 			t.Fatal(err)
 		}
 		if want := `context "proa-` + name + `" in ` + file; !strings.Contains(out.String(), want) {
@@ -89,7 +88,7 @@ func TestDataDirectoryKubeconfigIsNotModified(t *testing.T) {
 	var out strings.Builder
 	for _, named := range []string{"", l.Kubeconfig()} {
 		out.Reset()
-		if err := Configure(t.Context(), &out, &out, config.Config{Layout: l, Kubeconfig: named}); err != nil || out.String() != "export KUBECONFIG="+l.Kubeconfig()+"\n" {
+		if err := Configure(t.Context(), &out, &out, Target{Layout: l, Kubeconfig: named}); err != nil || out.String() != "export KUBECONFIG="+l.Kubeconfig()+"\n" {
 			t.Errorf("%q, %v", out.String(), err)
 		}
 	}
@@ -117,7 +116,7 @@ func TestOnlyAnAgeingKubeconfigIsRenewed(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = kubeconfig.Add(t.Context(), path, access, []string{"proa"}, kubeconfig.Owner{UID: os.Getuid(), GID: os.Getgid()})
-		if err := errors.Join(err, rememberFile(l, path), Renew(t.Context(), config.Config{Layout: l}, false)); err != nil {
+		if err := errors.Join(err, rememberFile(l, path), Renew(t.Context(), Target{Layout: l}, false)); err != nil {
 			t.Fatal(err)
 		}
 		renewed := string(kubeconfig.Certificate(path, l.Data)) != string(access.Cert)
@@ -129,7 +128,7 @@ func TestOnlyAnAgeingKubeconfigIsRenewed(t *testing.T) {
 
 func TestAServiceRenewsTheFileOfAUserWhoCameLater(t *testing.T) {
 	t.Setenv(trust.Env, "")
-	c, file := config.Config{Layout: ownFile(t, "a")}, filepath.Join(t.TempDir(), "mine")
+	c, file := Target{Layout: ownFile(t, "a")}, filepath.Join(t.TempDir(), "mine")
 	if err := errors.Join(os.Symlink(c.Layout.Run, filepath.Join(c.Layout.Data, "run")), c.Layout.Claim()); err != nil {
 		t.Fatal(err)
 	}

@@ -41,8 +41,8 @@ func Issue(ctx context.Context, l layout.Layout, r users.Request) (kubeconfig.Ac
 // adminAccess returns the credentials that `proa up` writes to the kubeconfig file at path, or prints if path is "". It
 // normally issues a revocable credential. It reuses the kubeconfig in the data directory instead if the cluster is
 // ephemeral, or if the running server is too old to support revocation.
-func adminAccess(ctx context.Context, c config.Config, path string, unattended bool) (kubeconfig.Access, error) {
-	if !c.Ephemeral && c.Parent == 0 {
+func adminAccess(ctx context.Context, c Target, path string, unattended bool) (kubeconfig.Access, error) {
+	if !c.Ephemeral {
 		r := AdminRequest()
 		r.Kubeconfig, r.Unattended = path, unattended
 		switch access, err := Issue(ctx, c.Layout, r); {

@@ -1,8 +1,10 @@
-// Package settings handles the flags of a server as data: it reads them from proa.yaml, saves them, and compares them.
+// Package settings declares every setting of a cluster once, in table.go. Flags, the keys of proa.yaml, saved settings,
+// the reference page and the JSON Schema derive from that table.
 //
-// A setting is named after its flag and parsed by it, so a new flag needs no code here. Settings persist in two ways:
+// Each source yields Values, which are text. Callers layer them, and resolve the result into Settings:
 //
-//   - Most settings are saved in settings.json after a successful start, and passed to the server at every later start.
-//   - "Recorded" settings, such as the node name, are stored by the server in the cluster's state. They are passed to
-//     the server only when the user sets them.
+//	defaults < the template's or the saved settings < proa.yaml < flags ──Resolve──▶ Settings
+//
+// The package builds on every platform and imports no component, because the client for macOS and Windows uses it.
+// Checks that need a component or read a file are in cli/settings_check.go. Package persist stores Values.
 package settings

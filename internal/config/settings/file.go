@@ -25,10 +25,9 @@ const (
 
 // File is a proa.yaml whose syntax and version are valid.
 type File struct {
-	name       string // file name for error messages
-	dir        string // absolute; the base of relative paths
-	settings   []entry
-	registries *yaml.Node
+	name     string // file name for error messages
+	dir      string // absolute; the base of relative paths
+	settings []entry
 }
 
 type entry struct{ key, value *yaml.Node }
@@ -99,8 +98,6 @@ func (f *File) parse(text []byte) error {
 			return errorAt(e.key.Line, "%s must be %s, not %.40q", e.key.Value, want, e.value.Value)
 		case isHeader:
 			delete(missing, e.key.Value)
-		case e.key.Value == RegistriesKey:
-			f.registries = e.value
 		default:
 			f.settings = append(f.settings, e)
 		}

@@ -3,15 +3,11 @@ package settings
 import (
 	"errors"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/pflag"
-
-	"github.com/proa-project/proa/internal/config/layout"
 )
 
 const (
@@ -31,26 +27,18 @@ registries:
 )
 
 func load(text string) (Values, error) {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.Int("max-pods", 0, "")
-	flags.Bool("ephemeral", false, "")
-	flags.String("data-dir", "", "")
-	for _, list := range []string{"node-labels", "controllers", "manifest-url-header"} {
-		flags.StringSlice(list, nil, "")
-	}
 	f, err := Read("/project/proa.yaml", strings.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
-	_, err = f.Registries(func([]byte) error { return nil })
-	err = errors.Join(err, f.Fill(flags, func(string) error { return nil }))
-	return FromFlags(flags), err
+	return f.Values(nil)
 }
 
 func TestFileMeansTheSameHoweverItIsSaved(t *testing.T) {
 	want := Values{
 		"max-pods": {"50"}, "ephemeral": {"true"}, "data-dir": {"/project/state"}, "node-labels": {"release=1.10", "gpu=no"},
 		"controllers": {"*", "-job-controller"}, "manifest-url-header": {"Authorization: s3cret, too"},
+		"registries": {"{example.test: {caFile: /project/ca.pem, password: 0123}}"},
 	}
 	for name, text := range map[string]string{
 		"plain":           sample,
@@ -85,7 +73,7 @@ func TestErrorsNameTheLineAndNoSecret(t *testing.T) {
 		header + "# caf\xe9":                        "line 3: not valid text",
 		header + "manifest-url-header: *s3cret":     "line 3: a value that starts with *",
 		header + "manifest-url-header: [a: s3cret]": "line 3: manifest-url-header: must be a list of strings",
-		header + "registries: [s3cret]":             "line 3: expected",
+		header + "registries: [s3cret]":             "line 3: registries: must be a map",
 		header + strings.Repeat("#", maxFileBytes):  "the file is larger than",
 	} {
 		if _, err := load(text); err == nil || !strings.HasPrefix(err.Error(), "/project/proa.yaml: "+want) || strings.Contains(err.Error(), "s3cret") {
@@ -111,37 +99,12 @@ func TestMutatedFilesAreReadOrRejectedWithALine(t *testing.T) {
 func TestPrintedSettingsCanBeReadAgainWithoutTheSecrets(t *testing.T) {
 	values, loadErr := load(sample)
 	var out strings.Builder
-	if err := errors.Join(loadErr, values.WriteFile(&out)); err != nil || strings.Contains(out.String()+values.String(), "s3cret") {
+	if err := errors.Join(loadErr, values.Masked().WriteFile(&out)); err != nil || strings.Contains(out.String()+values.String(), "s3cret") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
 	delete(values, "manifest-url-header")
+	delete(values, "registries")
 	if again, err := load(out.String()); err != nil || !cmp.Equal(values, again) {
 		t.Errorf("got %v, %v from\n%s", again, err, &out)
 	}
-}
-
-func TestRegistriesNeverReplaceTheUsersFile(t *testing.T) {
-	f, err := Read("/project/proa.yaml", strings.NewReader(sample))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := f.Registries(func([]byte) error { return nil })
-	if err != nil || !strings.Contains(string(text), "{caFile: /project/ca.pem, password: 0123}") {
-		t.Fatalf("%s, %v", text, err)
-	}
-	l := layout.Layout{Data: t.TempDir()}
-	expect := func(text []byte, succeeds bool, want string) {
-		t.Helper()
-		_, err := ReplaceRegistries(l, text)
-		if got, _ := os.ReadFile(l.Registries()); (err == nil) != succeeds || string(got) != want {
-			t.Errorf("got %q, %v; want %q", got, err, want)
-		}
-	}
-	expect(text, true, string(text))
-	expect(nil, true, "")
-	if err := os.WriteFile(l.Registries(), []byte("mirrors: {}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	expect(text, false, "mirrors: {}")
-	expect(nil, true, "mirrors: {}")
 }

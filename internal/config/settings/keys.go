@@ -1,95 +1,90 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 )
 
-// PathValue is implemented by flag values that may be paths. Paths in proa.yaml are relative to that file's directory.
-type PathValue interface {
-	IsPath(element string) bool
-}
-
-// Fill sets the unset flags from the file. A key that matches no flag is an error. The check callback runs after each
-// flag is set, so that its error can be reported with a line number.
-func (f *File) Fill(flags *pflag.FlagSet, check func(name string) error) error {
+// Values returns the file's settings, with absolute paths. An unknown key is an error. If check is not nil, it
+// validates each setting further, so that its error has a line number.
+func (f *File) Values(check func(one Values) error) (Values, error) {
+	values := Values{}
 	for _, e := range f.settings {
-		flag := flags.Lookup(e.key.Value)
-		if flag == nil {
-			return f.wrap(errorAt(e.key.Line, "unknown key %.60q: %s", e.key.Value, Suggest(flags, e.key.Value)))
+		s, _ := Lookup(e.key.Value)
+		if !s.IsKey() {
+			return nil, f.wrap(errorAt(e.key.Line, "unknown key %.60q: %s", e.key.Value, Suggest(e.key.Value)))
 		}
-		if flag.Changed || isNull(e.value) || e.value.Kind != yaml.ScalarNode && len(e.value.Content) == 0 {
+		if isNull(e.value) || e.value.Kind != yaml.ScalarNode && len(e.value.Content) == 0 {
 			continue
 		}
-		elements, err := f.elements(flag, e.value)
-		if err == nil {
-			err = explain(flag, set(flag, elements))
+		if err := rejectRepeatedKeys(e.value); err != nil {
+			return nil, f.wrap(err)
 		}
-		if err == nil {
-			err = check(flag.Name)
+		elements, err := f.elements(s, e.value)
+		if err == nil && check != nil {
+			err = check(Values{s.Name: elements})
 		}
 		if err != nil {
-			return f.wrap(errorAt(e.key.Line, "%s: %w", flag.Name, err))
+			return nil, f.wrap(errorAt(e.key.Line, "%s: %w", s.Name, err))
 		}
+		values[s.Name] = elements
 	}
-	return nil
+	return values, nil
 }
 
 // booleans maps the YAML 1.1 boolean words, which Kubernetes manifests also accept, to flag values.
 var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
 
-// elements converts a YAML value to the strings that the flag accepts.
-func (f *File) elements(flag *pflag.Flag, n *yaml.Node) ([]string, error) {
-	elements, err := textsOf(flag, n)
-	paths, hasPaths := flag.Value.(PathValue)
-	for i, element := range elements {
-		if word := booleans[strings.ToLower(element)]; word != "" && flag.NoOptDefVal != "" {
-			elements[i] = word
-		}
-		if flag.Name == "data-dir" || hasPaths && paths.IsPath(element) {
-			if strings.HasPrefix(element, "~") {
-				return nil, errors.New("~ is not expanded: use an absolute path, or one relative to this file")
-			}
-			elements[i] = f.resolve(element)
-		}
+// elements converts a YAML value to the setting's canonical text.
+func (f *File) elements(s Setting, n *yaml.Node) ([]string, error) {
+	elements, err := textsOf(s.value, n)
+	if err == nil {
+		elements, err = s.value.mapPaths(elements, f.resolve)
 	}
-	return elements, err
+	if err != nil {
+		return nil, err
+	}
+	return s.canonical(elements)
 }
 
-func (f *File) resolve(path string) string {
-	if path == "" || filepath.IsAbs(path) {
-		return path
+func (f *File) resolve(path string) (string, error) {
+	switch {
+	case strings.HasPrefix(path, "~"):
+		return "", errors.New("~ is not expanded: use an absolute path, or one relative to this file")
+	case filepath.IsAbs(path):
+		return path, nil
 	}
-	return filepath.Join(f.dir, path)
+	return filepath.Join(f.dir, path), nil
 }
 
 // textsOf returns the values in a YAML node as literal strings. For example, the label values 1.10 and no are not
 // converted to 1.1 and false.
-func textsOf(flag *pflag.Flag, n *yaml.Node) (texts []string, err error) {
-	_, isList := flag.Value.(pflag.SliceValue)
+func textsOf(v value, n *yaml.Node) (texts []string, err error) {
 	flat := !slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return item.Kind != yaml.ScalarNode })
 	switch {
-	case n.Kind == yaml.ScalarNode && isList:
+	case v.shape == documentShape:
+		texts = []string{flowText(n)}
+	case n.Kind == yaml.ScalarNode && v.isSwitch:
+		texts = []string{cmp.Or(booleans[strings.ToLower(n.Value)], n.Value)}
+	case n.Kind == yaml.ScalarNode && v.isList():
 		for _, text := range strings.FieldsFunc(n.Value, func(r rune) bool { return r == ',' }) {
 			texts = append(texts, strings.TrimSpace(text))
 		}
 	case n.Kind == yaml.ScalarNode:
 		texts = []string{n.Value}
-	case !isList && flag.Value.Type() != "ranges":
+	case v.shape == scalarShape:
 		err = errors.New("must be a single value")
 	case flat && n.Kind == yaml.SequenceNode:
 		for _, item := range n.Content {
 			texts = append(texts, item.Value)
 		}
-	case flat && flag.Name == "node-labels":
+	case flat && v.shape == pairsShape:
 		for pair := range slices.Chunk(n.Content, 2) {
 			texts = append(texts, pair[0].Value+"="+pair[1].Value)
 		}
@@ -99,54 +94,15 @@ func textsOf(flag *pflag.Flag, n *yaml.Node) (texts []string, err error) {
 	return texts, err
 }
 
-// explain replaces strconv errors, which mention Go function names, with user-friendly messages.
-func explain(flag *pflag.Flag, err error) error {
-	syntax, ok := errors.AsType[*strconv.NumError](err)
-	switch {
-	case !ok:
-		return err
-	case flag.NoOptDefVal == "true":
-		return fmt.Errorf("must be true or false, not %.40q", syntax.Num)
-	}
-	return fmt.Errorf("%.40q is not a valid integer", syntax.Num)
-}
-
 // Suggest returns a hint for an unknown setting name, such as a similarly named flag.
-func Suggest(flags *pflag.FlagSet, name string) string {
+func Suggest(name string) string {
 	fold := func(s string) string {
 		return strings.TrimSuffix(strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(s)), "s")
 	}
-	advice := "settings are named after the flags in `proa up --help`"
-	flags.VisitAll(func(f *pflag.Flag) {
-		if fold(f.Name) == fold(name) {
-			advice = fmt.Sprintf("did you mean %q?", f.Name)
-		}
-	})
-	return advice
-}
-
-// WriteFile writes the settings in proa.yaml format. Secret settings appear as comments, without their values.
-func (v Values) WriteFile(w io.Writer) error {
-	scalar := func(text string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: text} }
-	root := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{scalar("apiVersion"), scalar(apiVersion), scalar("kind"), scalar(kind)}}
-	comments := ""
-	for _, name := range v.Names() {
-		value := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
-		for _, element := range v[name] {
-			value.Content = append(value.Content, scalar(element))
-		}
-		if len(value.Content) == 1 {
-			value = value.Content[0]
-		}
-		if IsSecret(name) {
-			comments += "# " + name + ": " + hidden + "\n"
-		} else {
-			root.Content = append(root.Content, scalar(name), value)
+	for _, s := range All() {
+		if s.IsKey() && fold(s.Name) == fold(name) {
+			return fmt.Sprintf("did you mean %q?", s.Name)
 		}
 	}
-	text, err := yaml.Marshal(root)
-	if err == nil {
-		_, err = w.Write(append(text, comments...))
-	}
-	return err
+	return "settings are named after the flags in `proa up --help`"
 }

@@ -3,13 +3,15 @@ package settings
 import (
 	"strings"
 	"testing"
-
-	"github.com/proa-project/proa/internal/config/layout"
 )
 
 func valuesOf(flags string) Values {
-	c, _ := ParseCommand(layout.Layout{}, strings.Fields("server --data-dir /data "+flags))
-	return c.Flags
+	v := Values{}
+	for flag := range strings.FieldsSeq(flags) {
+		name, value, _ := strings.Cut(flag[2:], "=")
+		v[name] = append(v[name], value)
+	}
+	return v
 }
 
 func TestInherit(t *testing.T) {

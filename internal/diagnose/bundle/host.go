@@ -84,7 +84,7 @@ func splitFlags(args []string) (shown, hidden []string) {
 	valueFollows := false
 	for _, arg := range args {
 		name, value, inline := strings.Cut(arg, "=")
-		secret := name == "--token" || strings.HasPrefix(name, "--") && settings.IsSecret(name[2:])
+		secret := name == "--token" || strings.HasPrefix(name, "--") && settings.Secret.Has(name[2:])
 		switch {
 		case valueFollows:
 			arg, hidden = redacted, append(hidden, arg)

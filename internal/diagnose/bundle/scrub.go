@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -99,7 +99,7 @@ func (s secrets) addHost(l layout.Layout, pid int) {
 		}
 	}
 	_, hidden := splitFlags(process.Arguments(pid))
-	passed, _ := settings.Load(settings.SecretsPath(l))
+	passed, _ := persist.Load(persist.SecretsPath(l))
 	for _, value := range slices.Concat(hidden, passed["manifest-url"], passed["manifest-url-header"]) {
 		for _, word := range strings.FieldsFunc(value, func(r rune) bool { return r == ':' || r == ',' || r == ' ' }) {
 			s.add(word)

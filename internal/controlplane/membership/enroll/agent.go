@@ -14,14 +14,28 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
+// Config holds the settings of a host that joins a cluster.
+type Config struct {
+	Layout   layout.Layout
+	Join     config.Join
+	NodeIP   netip.Addr // detected if unset
+	Progress func(stage string)
+}
+
+func (c Config) member() etcdmember.Config {
+	return etcdmember.Config{Layout: c.Layout, Progress: c.Progress}
+}
+
 // Applicant is a host that joins an existing cluster.
 type Applicant struct {
-	Config config.Config
+	Config Config
 	// Cluster is this host's cluster.json. Joining adds the assigned address ranges to it and saves it.
 	Cluster *config.Cluster
 	// Node is the object to register.

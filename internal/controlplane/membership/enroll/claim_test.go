@@ -50,7 +50,7 @@ func TestAnAgentActsAsItsNodeUnlessAnotherHostOrNodeConflicts(t *testing.T) {
 			return true, &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: renewed}}}, nil
 		})
 		a := Applicant{
-			Config:  config.Config{NodeIP: netip.MustParseAddr(here), Progress: func(string) {}},
+			Config:  Config{NodeIP: netip.MustParseAddr(here), Progress: func(string) {}},
 			Cluster: &config.Cluster{Node: "a", Ranges: ranges, Pods: netip.MustParsePrefix(pods)},
 		}
 		err := claim{Applicant: a, own: api, services: api, window: time.Millisecond, timeout: time.Minute}.check(t.Context())

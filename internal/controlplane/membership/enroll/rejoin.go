@@ -124,7 +124,7 @@ func (a Applicant) startUnlessSuperseded(ctx context.Context, witnesses []string
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watching.Go(func() { cancel(awaitSuperseded(ctx, a.Config.Layout, func() bool { return false })) })
-	return etcdmember.Start(ctx, a.Config, *a.Cluster, witnesses...)
+	return etcdmember.Start(ctx, a.Config.member(), *a.Cluster, witnesses...)
 }
 
 func (a Applicant) rejoinWithToken(ctx context.Context) (*etcd.Store, error) {
@@ -168,7 +168,7 @@ func (a Applicant) joinEtcd(ctx context.Context, server string, peerPort int) (*
 	if err != nil {
 		return nil, err
 	}
-	return etcdmember.Join(ctx, a.Config, a.Cluster, netip.AddrPortFrom(remote, uint16(peerPort)), local, seen.Incarnation)
+	return etcdmember.Join(ctx, a.Config.member(), a.Cluster, netip.AddrPortFrom(remote, uint16(peerPort)), local, seen.Incarnation)
 }
 
 // checkNodeIP returns an error if another server responds at this host's --node-ip. That happens if the data directory,
@@ -237,7 +237,7 @@ func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 //
 // The check runs only if a join token is given. Without a token, this may be a restart by a systemd unit, which still
 // passes the --ca-hash of the original join.
-func checkSameCluster(ctx context.Context, c config.Config) error {
+func checkSameCluster(ctx context.Context, c Config) error {
 	if c.Join.CAHash == "" || c.Join.Token == "" {
 		return nil
 	}
@@ -255,7 +255,7 @@ func checkSameCluster(ctx context.Context, c config.Config) error {
 }
 
 // CheckRejoin returns an error if the data directory holds a server that cannot rejoin the cluster at c.Join.Server.
-func CheckRejoin(ctx context.Context, c config.Config) error {
+func CheckRejoin(ctx context.Context, c Config) error {
 	if c.Join.Server == "" || c.Join.Token == "" || config.PeekCluster(c.Layout).EtcdPort == 0 {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
@@ -19,7 +20,7 @@ type newServerSettings struct {
 
 // ServerSettings returns the keys and settings for a new server as JSON. With embedded etcd, it calls
 // openToPeers so that the new member can connect.
-func ServerSettings(cfg config.Config, saved config.Cluster, openToPeers func() (port int, err error)) ([]byte, error) {
+func ServerSettings(l layout.Layout, saved config.Cluster, encryptionFile func() (string, error), openToPeers func() (port int, err error)) ([]byte, error) {
 	shared := newServerSettings{Cluster: saved, Files: map[string][]byte{}}
 	if saved.Etcd == nil {
 		var err error
@@ -35,13 +36,13 @@ func ServerSettings(cfg config.Config, saved config.Cluster, openToPeers func() 
 		return err
 	}
 	for _, name := range sharedKeys {
-		if err := add(filepath.Join("pki", name), filepath.Join(cfg.Layout.PKI(), name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := add(filepath.Join("pki", name), filepath.Join(l.PKI(), name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 	}
-	encryption, err := cfg.EncryptionFile()
+	encryption, err := encryptionFile()
 	if err == nil && encryption != "" {
-		err = add(filepath.Base(cfg.Layout.Encryption()), encryption)
+		err = add(filepath.Base(l.Encryption()), encryption)
 	}
 	if err != nil {
 		return nil, err

@@ -10,18 +10,19 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 )
 
 func startStray(t *testing.T) (config.Config, config.Cluster, *etcd.Store) {
 	t.Helper()
-	c := config.Config{Layout: layout.Layout{Data: t.TempDir(), Run: t.TempDir()}, Node: config.Node{Name: "first"}}
+	c := config.Config{Layout: layout.Layout{Data: t.TempDir(), Run: t.TempDir()}, Settings: settings.Settings{Node: config.Node{Name: "first"}}}
 	saved, err := config.LoadCluster(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := etcdmember.Open(t.Context(), c, saved)
+	store, err := etcdmember.Open(t.Context(), etcdmember.Config{Layout: c.Layout}, saved)
 	if err := errors.Join(err, os.MkdirAll(c.Layout.PKI(), 0o700)); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func TestAStrayWhosePeerPortIsNotSavedHaltsAndCanRejoin(t *testing.T) {
 		t.Fatalf("fence: %v; the store has stopped with: %v", err, store.Err())
 	}
 	_ = store.Close()
-	if _, err := etcdmember.Open(t.Context(), c, saved); err == nil || !strings.Contains(err.Error(), etcdmember.RejoinAdvice) {
+	if _, err := etcdmember.Open(t.Context(), etcdmember.Config{Layout: c.Layout}, saved); err == nil || !strings.Contains(err.Error(), etcdmember.RejoinAdvice) {
 		t.Fatalf("the next start: %v", err)
 	}
 	c.Join.Server = "https://192.0.2.2:6443"

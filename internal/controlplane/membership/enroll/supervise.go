@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
@@ -46,20 +45,20 @@ func awaitSuperseded(ctx context.Context, l layout.Layout, complete func() bool)
 }
 
 // FollowAddress keeps this member's etcd peer URL in sync with the host's address until ctx is cancelled.
-func FollowAddress(ctx context.Context, c config.Config, store *etcd.Store, log *slog.Logger) {
+func FollowAddress(ctx context.Context, nodeIP netip.Addr, store *etcd.Store, log *slog.Logger) {
 	for pause(ctx, superviseInterval) {
-		UpdateAddress(ctx, c, store, log)
+		UpdateAddress(ctx, nodeIP, store, log)
 	}
 }
 
 // UpdateAddress updates this member's peer URL if the host's address has changed and the peers cannot reach the old
 // one.
-func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log *slog.Logger) {
+func UpdateAddress(ctx context.Context, nodeIP netip.Addr, store *etcd.Store, log *slog.Logger) {
 	registered, others := store.PeerURLs()
 	if len(others) == 0 {
 		return
 	}
-	addr := c.NodeIP
+	addr := nodeIP
 	if !addr.IsValid() {
 		addr = localAddress(ctx, registered, others)
 	}

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
@@ -22,9 +23,16 @@ const (
 	RestartAdvice = "Run `proa up` again, which copies the state from the other servers"
 )
 
+// Config describes this server's etcd member.
+type Config struct {
+	Layout   layout.Layout
+	NoFsync  bool // for a cluster that does not outlive its server
+	Progress func(stage string)
+}
+
 // Open starts the embedded etcd or connects to the external one. The caller must close a store that
 // is not nil, even after an error.
-func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.Store, error) {
+func Open(ctx context.Context, cfg Config, saved config.Cluster) (*etcd.Store, error) {
 	store, err := Start(ctx, cfg, saved)
 	if errors.Is(err, etcd.ErrOutdated) && saved.EtcdPort == 0 {
 		if failed := allowRejoin(cfg.Layout); failed != nil {
@@ -41,7 +49,7 @@ const quorumNotice = 15 * time.Second
 // Start starts embedded etcd or connects to external etcd. Unlike Open, it does not append repair instructions to
 // errors. The witnesses are etcd peer URLs of running servers, which are queried to detect a rollback of the local
 // data.
-func Start(ctx context.Context, cfg config.Config, saved config.Cluster, witnesses ...string) (*etcd.Store, error) {
+func Start(ctx context.Context, cfg Config, saved config.Cluster, witnesses ...string) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, saved)
 	if err != nil {
 		return nil, err
@@ -64,11 +72,11 @@ func Start(ctx context.Context, cfg config.Config, saved config.Cluster, witness
 
 // etcdConfig returns the configuration of the embedded etcd, or of the external one that
 // the user has named.
-func etcdConfig(cfg config.Config, saved config.Cluster) (etcd.Config, error) {
+func etcdConfig(cfg Config, saved config.Cluster) (etcd.Config, error) {
 	external := saved.Etcd
 	if external == nil {
 		peers, err := etcdPeers(cfg.Layout, saved)
-		return etcd.Config{Dir: cfg.Layout.Etcd(), MustExist: saved.RanBefore(cfg.Layout), NoFsync: cfg.Parent != 0, Name: saved.Node, Peers: peers}, err
+		return etcd.Config{Dir: cfg.Layout.Etcd(), MustExist: saved.RanBefore(cfg.Layout), NoFsync: cfg.NoFsync, Name: saved.Node, Peers: peers}, err
 	}
 	c := etcd.Config{Endpoints: external.Endpoints}
 	if external.CAFile == "" && external.CertFile == "" && external.KeyFile == "" {

@@ -50,7 +50,7 @@ func etcdPeers(l layout.Layout, saved config.Cluster) (*etcd.Peers, error) {
 
 // Join starts the embedded etcd as a learner, by contacting the existing member at remote. It saves cluster.json first,
 // so that the server can rejoin after a crash.
-func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr, incarnation int64) (*etcd.Store, error) {
+func Join(ctx context.Context, cfg Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr, incarnation int64) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, *saved)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package settings
+package persist
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
@@ -18,7 +19,7 @@ func Path(l layout.Layout) string { return filepath.Join(l.Data, "settings.json"
 func SecretsPath(l layout.Layout) string { return filepath.Join(l.Node(), "secret-flags.json") }
 
 // Load reads a file that Save has written. It returns nil if there is none.
-func Load(path string) (v Values, err error) {
+func Load(path string) (v settings.Values, err error) {
 	if err := atomicfile.ReadJSON(path, &v); err != nil {
 		return nil, fmt.Errorf("read the settings in %s: %w", path, err)
 	}
@@ -26,7 +27,7 @@ func Load(path string) (v Values, err error) {
 }
 
 // Save writes the settings to a file that only its owner can read.
-func (v Values) Save(path string) error {
+func Save(path string, v settings.Values) error {
 	data, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		return err

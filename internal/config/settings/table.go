@@ -1,0 +1,235 @@
+package settings
+
+import (
+	"math"
+	"slices"
+)
+
+// MaxNodes limits the nodes on a host, including the server's.
+const MaxNodes = 32
+
+const (
+	rangeInUse     = "%[2]s: the cluster already uses %[1]s, which cannot be changed because existing objects use these addresses"
+	podsCannotMove = "running pods cannot move to another container runtime or network plugin"
+)
+
+// table declares every setting, bound to its field of s. Names and defaults are upstream's where it has the setting.
+// An entry without a field is applied before the others are resolved, as the selection of the cluster is.
+func table(s *Settings) []Setting {
+	return slices.Concat(
+		section("", servers, generalSettings(s)),
+		section("", joiners, joinSettings(s)),
+		section("Ephemeral cluster", servers, ephemeralSettings(s)),
+		section("Template", servers, templateSettings(s)),
+		section("Network", allNodes, networkSettings(s)),
+		section("Node", allNodes, nodeSettings(s)),
+		section("Container runtime", allNodes, runtimeSettings(s)),
+		section("Control plane", servers, controlPlaneSettings(s)),
+		section("Audit", servers, auditSettings(s)),
+	)
+}
+
+func generalSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "name", value: one(new(string), clusterName), For: fileOnly, Storage: Handled,
+		Help: "name of the cluster",
+	}, {
+		Name: "cluster", value: one(new(string), clusterName), For: fileOnly, Storage: Handled,
+		Help: "same as name",
+	}, {
+		Name: "data-dir", value: one(new(string), file), For: fileOnly, Storage: Handled,
+		Help: "data directory of the cluster, instead of a name",
+	}, {
+		Name: "nodes", value: one(&s.Nodes, integer(1, MaxNodes)), Storage: Handled,
+		Change: Change{Note: "nodes stay until `proa node remove`"},
+		Help:   "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)",
+	}, {
+		Name: "kubeconfig", value: one(&s.Kubeconfig, file), For: allNodes, Storage: Handled,
+		Help: "on a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)",
+	}, {
+		Name: "service", value: one(&s.NoService, negated), For: UpCommand | JoinCommand | RecoverCommand, Storage: Handled,
+		Help: "run as a systemd service that starts at boot; --service=false runs until the next reboot (default: true if systemd is running)",
+	}, {
+		Name: "http-proxy", value: one(new(string), text), For: servers | JoinCommand, Storage: Handled, Change: Change{Note: "kept in `proxy.yaml`"},
+		Help: `URL of the proxy for HTTP and HTTPS, or "none" (default: $HTTPS_PROXY and $HTTP_PROXY, or the previous value)`,
+	}, {
+		Name: "no-proxy", value: one(new(string), text), For: servers | JoinCommand, Storage: Handled, Change: Change{Note: "kept in `proxy.yaml`"},
+		Help: "hosts, domains and CIDRs that bypass the proxy, separated by commas (default: $NO_PROXY, or the previous value)",
+	}}
+}
+
+func joinSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "server", value: one(&s.Join.Server, text), Storage: Transient,
+		Help: "URL of the cluster's API server (default: the previous value)",
+	}, {
+		Name: "token", value: one(&s.Join.Token, text), Storage: Handled, Traits: Secret,
+		Help: "join token (default: $" + TokenEnv + ")",
+	}, {
+		Name: "ca-hash", value: one(&s.Join.CAHash, text), Storage: Transient,
+		Help: "hash of the cluster's CA key, as sha256:HASH, used to verify the server",
+	}}
+}
+
+func ephemeralSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "ephemeral", value: one(&s.Ephemeral, boolean), Storage: Handled,
+		Help: "keep the cluster in memory, print its kubeconfig, and delete it when the calling process exits",
+	}, {
+		Name: "api-only", value: one(&s.APIOnly, boolean), Storage: Transient,
+		Help: "with --ephemeral, run only the API server and etcd; does not require root",
+	}}
+}
+
+func templateSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "from", value: one(&s.Template.From, template), Storage: Handled,
+		Help: "create the cluster as a copy of another, given by its name, data directory or backup file",
+	}, {
+		Name: "share-host-volumes", value: one(&s.Template.ShareHostVolumes, boolean), Storage: Handled,
+		Help: "with --from, let the copy write to the template's hostPath, local, NFS and CSI volumes",
+	}}
+}
+
+func networkSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "api-port", value: one(&s.APIPort, integer(0, math.MaxUint16)), For: servers, Storage: Recorded,
+		Change: whileStopped("--api-port cannot change while the cluster is running"),
+		Help:   "API server port (default: the previous value, or 6443; a free port for a named cluster)",
+	}, {
+		Name: "cluster-cidr", value: one(&s.ClusterCIDRs, cidrs), For: servers, Storage: Recorded,
+		Change: fixed("--cluster-cidr " + rangeInUse + "; `proa pod-cidr add` adds a range"),
+		Help:   "pod CIDR of a new cluster; for dual-stack, an IPv4 and an IPv6 CIDR separated by a comma (default: 10.42.0.0/16, or the next free range)",
+	}, {
+		Name: "service-cidr", value: one(&s.ServiceCIDRs, cidrs), For: servers, Storage: Recorded,
+		Change: fixed("--service-cidr " + rangeInUse),
+		Help:   "Service CIDR of a new cluster, or two for dual-stack (default: 10.43.0.0/16 or the next free range, and one per IP family of the pods)",
+	}, {
+		Name: "node-ip", value: one(&s.NodeIP, address),
+		Help: "IP address at which other hosts reach this one (default: the source address of the route to the server)",
+	}, {
+		Name: "localhost-ports", value: one(&s.LocalhostPorts, boolean), Default: "true", Traits: Portable,
+		Help: "on a server, listen on the ports of LoadBalancer Services at 127.0.0.1 and ::1",
+	}, {
+		Name: "pod-mtu", value: one(&s.Network.PodMTU, mtu), Storage: Recorded, Reset: "auto",
+		Help: "MTU of new pods, or \"auto\" to follow the host's default route (default: the previous value, or auto)",
+	}, {
+		Name: "pod-encryption", value: one(&s.Network.Encryption, oneOf("required", "auto")), Storage: Recorded, Reset: "auto", Traits: Protected,
+		Help: "\"required\" to reach other nodes only by WireGuard, or \"auto\" to allow unencrypted VXLAN as a fallback (default: the previous value, or auto)",
+	}, {
+		Name: "cni-conf-dir", value: one(&s.CNI.ConfDir, directory), Storage: Recorded, Reset: "own", Traits: Protected, Change: whileStopped(podsCannotMove),
+		Help: "CNI configuration directory, such as /etc/cni/net.d, or \"own\" for the built-in network (default: the previous value, or own)",
+	}, {
+		Name: "cni-bin-dir", value: list(&s.CNI.PluginDirs, directory), Storage: Recorded, Change: whileStopped(podsCannotMove),
+		Help: "directories of CNI plugins (default: /opt/cni/bin,/usr/lib/cni)",
+	}}
+}
+
+func nodeSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "config", value: one(&s.Node.File, file),
+		Help: "path to a KubeletConfiguration file (default: kubelet.yaml in the data directory, if present)",
+	}, {
+		Name: "node-name", value: one(&s.Node.Name, text), Storage: Recorded,
+		Change: fixed("cannot rename node %s to %s: pods are bound to the node by name"),
+		Help:   "name of a new node (default: the hostname)",
+	}, {
+		Name: "node-labels", value: pairs(&s.Node.Labels, text), Traits: Portable, Change: Change{Note: "an existing Node keeps labels that you remove"},
+		Help: "node labels, as key=value",
+	}, {
+		Name: "register-with-taints", value: list(&s.Node.Taints, text), Traits: Portable, Change: Change{Note: "an existing Node keeps its taints"},
+		Help: "taints of a new node, as key=value:effect",
+	}, {
+		Name: "max-pods", value: one(&s.Node.MaxPods, count), Traits: Portable | Inherited,
+		Help: "maximum number of pods on the node (default: 110)",
+	}, {
+		Name: "eviction-hard", value: list(&s.Node.EvictionHard, text), Traits: Portable | Inherited,
+		Help: "hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%",
+	}, {
+		Name: "pod-manifest-path", value: one(&s.Node.ManifestPath, file),
+		Help: "directory or file with static pod manifests (default: /etc/kubernetes/manifests)",
+	}, {
+		Name: "manifest-url", value: one(&s.Node.ManifestURL, text), Traits: Secret,
+		Help: "URL to fetch static pod manifests from",
+	}, {
+		Name: "manifest-url-header", value: list(&s.Node.ManifestURLHeaders, text), Traits: Secret,
+		Help: "HTTP header for --manifest-url, as name:value",
+	}}
+}
+
+func runtimeSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "images", value: list(&s.Images, image), For: servers, Storage: Handled,
+		Help: "images to pull unless the node has them, and paths of archives to import, such as nginx:1.29,./app.tar",
+	}, {
+		Name: "registries", value: one(&s.Registries, registries), For: fileOnly, Storage: Handled, Traits: Secret,
+		Change: Change{Note: "kept in `registries.yaml`"},
+		Help:   "mirrors, TLS settings and credentials of image registries, by host",
+	}, {
+		Name: "container-runtime-endpoint", value: one(&s.CRISocket, socket), Storage: Recorded, Reset: "own", Traits: Protected,
+		Change: whileStopped(podsCannotMove),
+		Help:   "CRI socket of an external runtime, such as unix:///run/containerd/containerd.sock, or \"own\" for the built-in one (default: the previous value, or own)",
+	}, {
+		Name: "image-credential-provider-config", value: one(&s.Node.CredentialProviders, file),
+		Help: "path to a CredentialProviderConfig file (default: credential-providers.yaml in the data directory, if present)",
+	}, {
+		Name: "image-credential-provider-bin-dir", value: one(&s.Node.CredentialProviderDir, file),
+		Help: "directory of credential provider plugins (default: credential-providers in the data directory)",
+	}}
+}
+
+func controlPlaneSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "addons", value: distinct(&s.Addons, word), Storage: Recorded, Reset: "none",
+		Help: `built-in addons: "ingress" for Traefik with the Gateway API, or "none" to remove it (default: those installed)`,
+	}, {
+		Name: "registry", value: one(&s.Registry, registry), Traits: Portable,
+		Help: "serve an image registry for all nodes on localhost, at port 5000 or a following one; --registry=PORT chooses it",
+	}, {
+		Name: "controllers", value: list(&s.Controllers, text), Traits: Portable | Inherited,
+		Help: "controllers to run, in kube-controller-manager's syntax, such as *,-job-controller; -scheduler turns the scheduler off (default: all)",
+	}, {
+		Name: "snapshot-interval", value: one(&s.SnapshotInterval, duration), Default: "6h0m0s", Traits: Portable,
+		Help: "interval between automatic snapshots; 0 disables them",
+	}, {
+		Name: "authentication-config", value: one(&s.Authentication, file),
+		Help: "path to an AuthenticationConfiguration file for OIDC and anonymous access (default: authentication.yaml in the data directory, if present)",
+	}, {
+		Name: "encryption-provider-config", value: one(&s.Encryption, file), Traits: Protected,
+		Help: "path to an EncryptionConfiguration file for encryption at rest (default: encryption.yaml in the data directory, if present)",
+	}, {
+		Name: "etcd-servers", value: list(&s.Etcd.Endpoints, text), Storage: Recorded,
+		Help: "URLs of an external etcd cluster (default: embedded etcd)",
+	}, {
+		Name: "etcd-cafile", value: one(&s.Etcd.CAFile, file), Storage: Recorded,
+		Help: "CA file for verifying --etcd-servers",
+	}, {
+		Name: "etcd-certfile", value: one(&s.Etcd.CertFile, file), Storage: Recorded,
+		Help: "client certificate for --etcd-servers",
+	}, {
+		Name: "etcd-keyfile", value: one(&s.Etcd.KeyFile, file), Storage: Recorded,
+		Help: "client key for --etcd-servers",
+	}}
+}
+
+func auditSettings(s *Settings) []Setting {
+	return []Setting{{
+		Name: "audit-policy-file", value: one(&s.Audit.PolicyFile, file),
+		Help: "path to an audit Policy file (default: audit-policy.yaml in the data directory, if present)",
+	}, {
+		Name: "audit-log-path", value: one(&s.Audit.LogFile, file),
+		Help: "path of the audit log, or - for standard output (default: log/audit.log in the data directory, unless a webhook is set)",
+	}, {
+		Name: "audit-log-maxsize", value: one(&s.Audit.LogMiB, count), Default: "100", Traits: Portable,
+		Help: "size in MiB at which the audit log is rotated; 0 disables rotation",
+	}, {
+		Name: "audit-log-maxage", value: one(&s.Audit.LogDays, count), Default: "366", Traits: Portable,
+		Help: "days to keep rotated audit logs; 0 means no limit",
+	}, {
+		Name: "audit-log-maxbackup", value: one(&s.Audit.LogBackups, count), Default: "100", Traits: Portable,
+		Help: "number of rotated audit logs to keep; 0 keeps all",
+	}, {
+		Name: "audit-webhook-config-file", value: one(&s.Audit.WebhookFile, file),
+		Help: "path to the kubeconfig of an audit webhook",
+	}}
+}
