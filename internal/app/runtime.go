@@ -63,5 +63,5 @@ func (s *system) startNodeRuntime(ctx context.Context, components *errgroup.Grou
 		return kubelet.Runtime{}, err
 	}
 	s.network.get().StartPolicies(ctx, components, attached)
-	return kubelet.Runtime{Containers: nodecri.InProcess(service), Images: store, Streams: service.Streams(), PullProgress: s.runtime.PullProgress, CgroupMetrics: service.CgroupMetrics}, nil
+	return kubelet.Runtime{Containers: nodecri.InProcess(service), Images: store, Streams: service.Streams(), PullProgress: s.runtime.PullProgress, CgroupMetrics: service.CgroupMetrics, PruneCache: store.PruneCache}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/proa-project/proa/internal/cluster/binaries"
 	"github.com/proa-project/proa/internal/cluster/safemode"
@@ -66,6 +67,9 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	}
 	clients, err := kubeclient.New(ctx, kubeclient.Kubelet, s.controlPlane.api.get().ComponentConfig(identity.Node(s.cluster.Node)), s.controlPlane.api.get().Informers())
 	if err != nil {
+		return err
+	}
+	if clients.Services, err = kubernetes.NewForConfig(s.controlPlane.api.get().ComponentConfig(identity.NodeServices())); err != nil {
 		return err
 	}
 	runAddons, err := s.addons()

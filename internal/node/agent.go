@@ -218,9 +218,7 @@ func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, 
 		})
 	}
 	part("probes", func() error { return a.cfg.Probes.Run(ctx, a.loop.AddProbeResult) })
-	if v, ok := a.cfg.Volumes.(execute.VolumeChanges); ok {
-		part("volumes", func() error { return v.Run(ctx, a.loop.RetryNow) })
-	}
+	part("volumes", func() error { return a.cfg.Volumes.Run(ctx, a.loop.RetryNow) })
 	static := make(chan struct{})
 	if a.cfg.StaticPods != nil {
 		part("static pods", func() error { return a.runStaticPods(ctx, kept, static) })
@@ -264,9 +262,7 @@ func (a *Agent) nodeFacts() container.Node {
 		Name: a.cfg.NodeName, IPs: a.cfg.HostIPs(), ClusterDomain: a.cfg.ClusterDomain, ClusterDNS: a.cfg.ClusterDNS,
 		LogDir: a.cfg.logDir(), SeccompDir: a.cfg.SeccompDir, Thermal: thermalFiles(), Limits: a.cfg.Limits,
 	}
-	if c, ok := a.cfg.Cgroups.(interface{ Features() (v2, swap bool) }); ok {
-		n.CgroupV2, n.SwapControl = c.Features()
-	}
+	n.CgroupV2, n.SwapControl = a.cfg.Cgroups.Features()
 	if b, err := os.ReadFile(resolvconf.Find(a.cfg.ResolvConf)); a.cfg.ResolvConf != "" && err == nil {
 		n.Resolver = container.ParseResolver(string(b))
 	}
@@ -310,11 +306,7 @@ func (a *Agent) deleteObject(ctx context.Context, pod *v1.Pod) error {
 // setBurstableShares sets the CPU shares of the Burstable QoS cgroup to the sum of its pods'
 // requests.
 func (a *Agent) setBurstableShares(admitted []*v1.Pod) {
-	c, ok := a.cfg.Cgroups.(interface{ SetBurstable(shares int64) error })
-	if !ok {
-		return
-	}
-	if err := c.SetBurstable(container.BurstableShares(admitted)); err != nil {
+	if err := a.cfg.Cgroups.SetBurstable(container.BurstableShares(admitted)); err != nil {
 		a.cfg.Log.Warn("Failed to set CPU shares of the Burstable QoS class", "err", err)
 	}
 }

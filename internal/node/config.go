@@ -30,7 +30,7 @@ type Config struct {
 	Images     Images
 	Volumes    Volumes
 	Probes     Probes
-	Cgroups    execute.Cgroups // normally a *cgroup.Tree
+	Cgroups    Cgroups
 	StaticPods StaticPodSource // nil if there are no static pods
 	MirrorPods MirrorPods      // nil if there are no static pods
 

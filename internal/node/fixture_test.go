@@ -22,7 +22,6 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/cri"
-	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/loop"
 	"github.com/proa-project/proa/internal/node/podlife"
 	"github.com/proa-project/proa/internal/runtime/crifake"
@@ -238,7 +237,7 @@ type fakeVolumes struct {
 	hang    map[types.UID]bool // Setup of these returns only when it is cancelled
 }
 
-var _ execute.Volumes = (*fakeVolumes)(nil)
+var _ Volumes = (*fakeVolumes)(nil)
 
 func (v *fakeVolumes) Setup(ctx context.Context, pod *v1.Pod) error {
 	if v.hang[pod.UID] {
@@ -259,6 +258,15 @@ func (v *fakeVolumes) Mounts(context.Context, *v1.Pod, *v1.Container, map[string
 }
 func (v *fakeVolumes) Groups(*v1.Pod) []int64               { return nil }
 func (v *fakeVolumes) Path(*v1.Pod, string) (string, error) { return "", nil }
+
+func (v *fakeVolumes) Devices(context.Context, *v1.Pod, *v1.Container) ([]*runtimeapi.Device, error) {
+	return nil, nil
+}
+
+func (v *fakeVolumes) Run(ctx context.Context, _ func(types.UID)) error {
+	<-ctx.Done()
+	return nil
+}
 
 func (v *fakeVolumes) TearDown(_ context.Context, uid types.UID) error {
 	v.mu.Lock()
@@ -290,6 +298,9 @@ func (c *fakeCgroups) Ensure(pod *v1.Pod, _ *runtimeapi.LinuxContainerResources)
 }
 
 func (c *fakeCgroups) MemoryUsage(*v1.Pod) (uint64, error) { return 0, nil }
+func (c *fakeCgroups) Features() (v2, swap bool)           { return false, false }
+func (c *fakeCgroups) SetBurstable(int64) error            { return nil }
+func (c *fakeCgroups) Present() ([]types.UID, error)       { return c.list(), nil }
 
 func (c *fakeCgroups) Remove(uid types.UID) error {
 	c.mu.Lock()

@@ -7,13 +7,13 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
 	listers "k8s.io/client-go/listers/core/v1"
 
 	"github.com/proa-project/proa/internal/node/credentialprovider"
+	"github.com/proa-project/proa/internal/node/dependency"
 	"github.com/proa-project/proa/internal/node/execute"
 )
 
@@ -27,12 +27,12 @@ type objects struct {
 var _ execute.Objects = (*objects)(nil)
 
 func (o *objects) ConfigMap(ctx context.Context, namespace, name string) (*v1.ConfigMap, error) {
-	found, err := o.client.CoreV1().ConfigMaps(namespace).Get(ctx, name, metav1.GetOptions{})
+	found, err := dependency.Get(ctx, o.client.CoreV1().ConfigMaps(namespace), name)
 	return found, asKubeletError(err, "configmap", name)
 }
 
 func (o *objects) Secret(ctx context.Context, namespace, name string) (*v1.Secret, error) {
-	found, err := o.client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
+	found, err := dependency.Get(ctx, o.client.CoreV1().Secrets(namespace), name)
 	return found, asKubeletError(err, "secret", name)
 }
 
@@ -56,7 +56,7 @@ func (o *objects) Services(context.Context) ([]*v1.Service, error) {
 }
 
 func (o *objects) RuntimeHandler(ctx context.Context, class string) (string, error) {
-	rc, err := o.client.NodeV1().RuntimeClasses().Get(ctx, class, metav1.GetOptions{})
+	rc, err := dependency.Get(ctx, o.client.NodeV1().RuntimeClasses(), class)
 	if err != nil {
 		return "", fmt.Errorf("failed to get RuntimeClass %s: %w", class, err)
 	}

@@ -138,10 +138,8 @@ func (a *Agent) podsOnDisk() []types.UID {
 	volumes, err := a.cfg.Volumes.Present()
 	add("volumes", volumes, err)
 	add("devices", a.podsWithDevices(), nil)
-	if c, ok := a.cfg.Cgroups.(interface{ Present() ([]types.UID, error) }); ok {
-		cgroups, err := c.Present()
-		add("cgroups", cgroups, err)
-	}
+	cgroups, err := a.cfg.Cgroups.Present()
+	add("cgroups", cgroups, err)
 	dirs, err := os.ReadDir(a.cfg.podsDir())
 	var uids []types.UID
 	for _, d := range dirs {

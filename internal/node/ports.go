@@ -1,6 +1,10 @@
 package node
 
 import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/proa-project/proa/internal/node/cri"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/loop"
@@ -13,7 +17,22 @@ type (
 	Runtime = cri.Runtime
 	Images  = cri.Images
 	// Volumes is implemented by package volume.
-	Volumes = execute.Volumes
+	Volumes interface {
+		execute.Volumes
+		// Run keeps the volumes up to date until ctx is canceled. It calls retry for each pod whose failed Setup may
+		// now succeed, for example because a missing ConfigMap was created.
+		Run(ctx context.Context, retry func(types.UID)) error
+	}
+	// Cgroups is implemented by package cgroup.
+	Cgroups interface {
+		execute.Cgroups
+		// Features reports whether the host has cgroup v2, and whether it can limit swap.
+		Features() (v2, swap bool)
+		// SetBurstable sets the CPU shares of the Burstable QoS class.
+		SetBurstable(shares int64) error
+		// Present returns the UIDs of all pods that have a cgroup.
+		Present() ([]types.UID, error)
+	}
 	// Claims is implemented by package dra.
 	Claims interface {
 		execute.Claims

@@ -88,7 +88,6 @@ func deed[Req, Resp any](ctx context.Context, l *life, name string, req Req, do 
 // mortalRuntime is a runtime with crash points.
 type mortalRuntime struct {
 	cri.Runtime
-	cri.Events
 	life *life
 }
 

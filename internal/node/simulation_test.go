@@ -181,10 +181,9 @@ func (s *simulation) start() {
 	client := s.api.client(l.point)
 	factory := informer.New(client)
 	inProcess := cri.InProcess(s.runtime)
-	events, _ := inProcess.(cri.Events)
 	agent, err := New(Config{
 		NodeName: "node", Client: client, Informers: factory,
-		Runtime: mortalRuntime{Runtime: watched{inProcess, s}, Events: events, life: l}, Images: mortalImages{s.runtime, l},
+		Runtime: mortalRuntime{Runtime: watched{inProcess, s}, life: l}, Images: mortalImages{s.runtime, l},
 		Volumes: mortalVolumes{s.volumes, l}, Cgroups: mortalCgroups{s.cgroups, l}, Probes: s.probes,
 		Node: func() *v1.Node { return testNode }, HostIPs: func() []string { return []string{"192.168.1.2"} },
 		Wall: s.wall.Clock, DataDir: s.dir, ClusterDNS: []string{"10.96.0.10"}, Log: slog.New(slog.DiscardHandler),

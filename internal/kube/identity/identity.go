@@ -39,6 +39,12 @@ func Controller(account string) *Component {
 // Node returns the user of a server's node agent.
 func Node(name string) *Component { return component("system:node:"+name, user.NodesGroup) }
 
+// NodeServicesUser is the user that all nodes share for watching Services, claims and other objects of the cluster.
+const NodeServicesUser = "proa:node-services"
+
+// NodeServices returns that user for a server's node.
+func NodeServices() *Component { return component(NodeServicesUser) }
+
 func component(name string, groups ...string) *Component {
 	return &Component{user.DefaultInfo{Name: name, Groups: append(groups, user.AllAuthenticated)}}
 }

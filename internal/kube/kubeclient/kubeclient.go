@@ -36,8 +36,7 @@ const (
 type Set struct {
 	Config *rest.Config
 	Client kubernetes.Interface
-	// Services is the API client for the node's networking components. On a worker node, it authenticates as a
-	// different user than Client.
+	// Services is a node's client for the objects that Client may not watch, such as other nodes' pods and claims.
 	Services  kubernetes.Interface
 	Informers informer.Factory
 	Clock     clock.WithTicker

@@ -8,7 +8,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// InProcess returns a Runtime, which also implements Events, for a CRI server in this process. Calls go directly to the
+// InProcess returns a Runtime for a CRI server in this process. Calls go directly to the
 // server, without serialization.
 func InProcess(server runtimeapi.RuntimeServiceServer) Runtime {
 	return &inProcess{server}
@@ -17,8 +17,6 @@ func InProcess(server runtimeapi.RuntimeServiceServer) Runtime {
 type inProcess struct {
 	runtimeapi.RuntimeServiceServer
 }
-
-var _ Events = (*inProcess)(nil)
 
 func (s *inProcess) ContainerEvents(ctx context.Context, f func(*runtimeapi.ContainerEventResponse)) error {
 	err := s.GetContainerEvents(&runtimeapi.GetEventsRequest{}, &eventSink{ctx: ctx, f: f})

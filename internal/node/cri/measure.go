@@ -13,15 +13,7 @@ type Done func(operation string, took time.Duration, err error)
 
 // Measure wraps the services so that the callback is invoked after each unary call.
 func Measure(r Runtime, i Images, done Done) (Runtime, Images) {
-	runtime := &measuredRuntime{r, done}
-	images := &measuredImages{i, done}
-	if events, ok := r.(Events); ok {
-		return struct {
-			*measuredRuntime
-			Events
-		}{runtime, events}, images
-	}
-	return runtime, images
+	return &measuredRuntime{r, done}, &measuredImages{i, done}
 }
 
 // measure times a CRI call and reports its duration and error to the done callback.

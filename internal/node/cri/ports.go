@@ -6,9 +6,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Runtime is the subset of the CRI RuntimeService that the agent uses. Its methods match
-// runtimeapi.RuntimeServiceServer, so an in-process server implements it directly (InProcess adds the event stream).
-// Dial returns an implementation for a socket.
+// Runtime is the subset of the CRI RuntimeService that the agent uses. InProcess returns an implementation for a server
+// in this process, and Dial one for a socket.
 type Runtime interface {
 	Version(context.Context, *runtimeapi.VersionRequest) (*runtimeapi.VersionResponse, error)
 	Status(context.Context, *runtimeapi.StatusRequest) (*runtimeapi.StatusResponse, error)
@@ -36,11 +35,9 @@ type Runtime interface {
 	ListContainerStats(context.Context, *runtimeapi.ListContainerStatsRequest) (*runtimeapi.ListContainerStatsResponse, error)
 	ListPodSandboxStats(context.Context, *runtimeapi.ListPodSandboxStatsRequest) (*runtimeapi.ListPodSandboxStatsResponse, error)
 	UpdateRuntimeConfig(context.Context, *runtimeapi.UpdateRuntimeConfigRequest) (*runtimeapi.UpdateRuntimeConfigResponse, error)
-}
+	ListMetricDescriptors(context.Context, *runtimeapi.ListMetricDescriptorsRequest) (*runtimeapi.ListMetricDescriptorsResponse, error)
+	ListPodSandboxMetrics(context.Context, *runtimeapi.ListPodSandboxMetricsRequest) (*runtimeapi.ListPodSandboxMetricsResponse, error)
 
-// Events is an optional interface of a Runtime that reports container changes immediately. Without it the agent lists
-// containers more often.
-type Events interface {
 	// ContainerEvents calls f for each event, sequentially, until ctx is canceled or the stream breaks. It always
 	// returns an error.
 	ContainerEvents(ctx context.Context, f func(*runtimeapi.ContainerEventResponse)) error
@@ -55,8 +52,5 @@ type Images interface {
 	ImageFsInfo(context.Context, *runtimeapi.ImageFsInfoRequest) (*runtimeapi.ImageFsInfoResponse, error)
 }
 
-// The generated CRI server interfaces satisfy Runtime and Images without an adapter.
-var (
-	_ Runtime = runtimeapi.RuntimeServiceServer(nil)
-	_ Images  = runtimeapi.ImageServiceServer(nil)
-)
+// The generated CRI server interface satisfies Images without an adapter.
+var _ Images = runtimeapi.ImageServiceServer(nil)

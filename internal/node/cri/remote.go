@@ -39,7 +39,6 @@ type Remote struct {
 var (
 	_ Runtime = (*Remote)(nil)
 	_ Images  = (*Remote)(nil)
-	_ Events  = (*Remote)(nil)
 )
 
 // Close closes the connection.

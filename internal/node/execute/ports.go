@@ -38,10 +38,7 @@ type Volumes interface {
 	// Present returns the UIDs of all pods with volumes to tear down. It scans the disk and the mount table, so it also
 	// finds volumes left by a crash.
 	Present() ([]types.UID, error)
-}
 
-// VolumeDevices is an optional interface of Volumes, for block devices.
-type VolumeDevices interface {
 	// Devices returns the devices for the container's volumeDevices. Errors are reported like those of Mounts.
 	Devices(ctx context.Context, pod *v1.Pod, c *v1.Container) ([]*runtimeapi.Device, error)
 }
@@ -66,11 +63,4 @@ type Claims interface {
 	Unprepare(ctx context.Context, uid types.UID) error
 	// Present returns the UIDs of all pods that have claims to release.
 	Present() []types.UID
-}
-
-// VolumeChanges may be implemented by a Volumes to trigger an immediate retry of a failed Setup, for example when a
-// missing ConfigMap is created.
-type VolumeChanges interface {
-	// Run invokes the callback for each pod whose Setup should be retried, until ctx is canceled.
-	Run(ctx context.Context, changed func(types.UID)) error
 }

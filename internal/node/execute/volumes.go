@@ -2,7 +2,6 @@ package execute
 
 import (
 	"context"
-	"fmt"
 
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -25,9 +24,5 @@ func (e *Executor) devices(ctx context.Context, pod *v1.Pod, c *v1.Container) ([
 	if len(c.VolumeDevices) == 0 {
 		return nil, nil
 	}
-	volumes, ok := e.Volumes.(VolumeDevices)
-	if !ok {
-		return nil, fmt.Errorf("container %s requests block devices, which this node does not support", c.Name)
-	}
-	return volumes.Devices(ctx, pod, c)
+	return e.Volumes.Devices(ctx, pod, c)
 }

@@ -22,11 +22,6 @@ type Images interface {
 	RemoveImage(context.Context, *runtimeapi.RemoveImageRequest) (*runtimeapi.RemoveImageResponse, error)
 }
 
-// Cache is an optional interface of Images for pruning cached layers that belong to no image.
-type Cache interface {
-	PruneCache(context.Context) error
-}
-
 // Runtime lists containers, from which the collector determines the images in use.
 type Runtime interface {
 	ListContainers(context.Context, *runtimeapi.ListContainersRequest) (*runtimeapi.ListContainersResponse, error)
@@ -36,6 +31,8 @@ type Runtime interface {
 type Config struct {
 	Images  Images
 	Runtime Runtime
+	// PruneCache deletes cached layers that belong to no image. It is nil if the runtime has no such cache.
+	PruneCache func(context.Context) error
 	// Dir is any directory on the image file system.
 	Dir    string
 	Policy Policy
@@ -158,8 +155,8 @@ func (c *Collector) collect(ctx context.Context, need int64) (freed, missing int
 	}
 	plan := Decide(images, disk, c.cfg.Policy, need, now)
 	var errs []error
-	if cache, ok := c.cfg.Images.(Cache); ok && plan.Need > 0 {
-		errs = append(errs, cache.PruneCache(ctx))
+	if c.cfg.PruneCache != nil && plan.Need > 0 {
+		errs = append(errs, c.cfg.PruneCache(ctx))
 		if disk, err = c.cfg.Disk(); err != nil {
 			return 0, 0, err
 		}

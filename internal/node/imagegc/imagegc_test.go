@@ -145,7 +145,7 @@ func (s *cachingStore) PruneCache(context.Context) error {
 func TestUnusedCachedLayersAreDeletedBeforeImages(t *testing.T) {
 	s := &cachingStore{store: store{images: []*runtimeapi.Image{{Id: "1", Size: 10}}}, disk: Disk{100, 50}, unused: 30}
 	at := now
-	c, err := New(Config{Images: s, Runtime: s, Disk: func() (Disk, error) { return s.disk, nil }, Now: func() time.Time { return at }})
+	c, err := New(Config{Images: s, Runtime: s, PruneCache: s.PruneCache, Disk: func() (Disk, error) { return s.disk, nil }, Now: func() time.Time { return at }})
 	if err != nil {
 		t.Fatal(err)
 	}

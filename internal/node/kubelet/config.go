@@ -72,13 +72,14 @@ type Certificates interface {
 	Expires() time.Time
 }
 
-// Runtime is a container runtime. Streams, PullProgress and CgroupMetrics are nil for an external runtime.
+// Runtime is a container runtime. An external runtime has only Containers and Images.
 type Runtime struct {
 	Containers    node.Runtime
 	Images        node.Images
 	Streams       http.Handler
 	PullProgress  func(image string) (progress string, pulling bool)
 	CgroupMetrics stats.CgroupMetrics
+	PruneCache    func(context.Context) error
 }
 
 // DialRuntime connects to an external CRI runtime. The connection is closed when ctx is cancelled.

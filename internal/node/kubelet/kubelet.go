@@ -101,7 +101,7 @@ func (k *Kubelet) StartMaintenance(ctx context.Context, components *errgroup.Gro
 	loops, err := reclaim.New(reclaim.Config{
 		Settings: k.cfg.Settings, ImagesDir: k.cfg.Layout.Images(), Cgroups: k.cgroups,
 		Agent: k.Agent, Runtime: k.cfg.Runtime.Containers, Images: k.cfg.Runtime.Images, Registrar: k.Registrar, Stats: k.stats, Metrics: k.metrics,
-		Pressure: k.admitter.SetPressure, Recorder: k.recorder, Log: k.cfg.Log,
+		PruneCache: k.cfg.Runtime.PruneCache, Pressure: k.admitter.SetPressure, Recorder: k.recorder, Log: k.cfg.Log,
 		Warn: func(reason, message string) { k.nodeEvent(v1.EventTypeWarning, reason, message) },
 	})
 	if err != nil {

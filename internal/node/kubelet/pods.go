@@ -41,7 +41,7 @@ func (k *Kubelet) makeVolumes() (err error) {
 	k.Volumes, err = volume.New(volume.Config{
 		Root: k.cfg.Layout.Pods(), Storage: k.cfg.Layout.Storage(), Mounts: k.cfg.Settings.Mounts, Client: k.cfg.Kube.Client, Allocatable: k.Registrar.Allocatable,
 		RecursiveReadOnly: k.Registrar.RecursiveReadOnly, CSI: k.csi, Events: k.recorder, Node: k.Registrar.Node, Log: k.cfg.Log,
-		Claims: &expansion.Claims{Node: k.cfg.Cluster.Node, Client: k.cfg.Kube.Client, Events: k.recorder},
+		Claims: &expansion.Claims{Node: k.cfg.Cluster.Node, Client: k.cfg.Kube.Client, Events: k.recorder}, ClaimWatcher: k.cfg.Kube.Services,
 	})
 	return err
 }

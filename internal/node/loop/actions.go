@@ -8,6 +8,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/node/dependency"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/observe"
 	"github.com/proa-project/proa/internal/node/podlife"
@@ -53,10 +54,12 @@ func (w *worker) startActions(ctx context.Context, out podlife.Output) {
 // startAction runs an action in its own goroutine and queues the result together with a fresh snapshot of the
 // runtime. With an older snapshot, the next sync would not see the action's effect and would repeat the action.
 func (w *worker) startAction(ctx context.Context, r execute.Request) {
+	w.stopWaiting(r.Action.ID)
+	ctx, reads := dependency.Track(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	w.running[r.Action.ID] = &runningAction{action: r.Action, since: w.loop.cfg.Clock.Now(), cancel: cancel}
 	w.loop.wg.Go(func() {
-		e := finishedAction{outcome: w.do(ctx, r)}
+		e := finishedAction{outcome: w.do(ctx, r), reads: reads}
 		cancel()
 		if changesRuntime(r.Action.Kind) {
 			if e.snapshot = w.observeAfterAction(r.Pod); e.snapshot == nil {

@@ -13,7 +13,7 @@ import (
 // unavailable or preempted pods are still stopping.
 func (l *Loop) admit(w *worker) *podlife.Admission {
 	pod := w.pod
-	if l.anyAdmitted(w.victims) || w.wasRejected && !l.resumedPodsReserved() {
+	if l.anyAdmitted(w.victims) || w.prior == wasRejected && !l.resumedPodsReserved() {
 		return nil
 	}
 	node := l.cfg.Node()

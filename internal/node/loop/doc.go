@@ -16,8 +16,11 @@
 //	admit.go          admission, and the resources that admitted pods reserve
 //	queue.go          the updates of one pod
 //	worker.go         the goroutine of a pod
+//	worker_state.go   its states
+//	worker_observe.go its queries of the runtime
 //	worker_status.go  the status of its pod
 //	actions.go        actions in progress
+//	wake.go           retries a failed action when an object that it has read changes
 //	desired.go        PURE  API object → desired state
 //	resize.go         which pods' resizes are granted first
 //	explanation.go    what `proa why` shows, kept for an hour after the pod is deleted

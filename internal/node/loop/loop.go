@@ -245,17 +245,12 @@ func (l *Loop) ensureWorker(pod *v1.Pod, static bool) *worker {
 	if w := l.workers[pod.UID]; w != nil || l.ctx.Err() != nil {
 		return w
 	}
-	memory := l.memories[pod.UID]
+	w := newWorker(l, pod, static, l.memories[pod.UID])
 	delete(l.memories, pod.UID)
-	wasRejected := memory.Stop != nil && memory.Stop.Kind == podlife.StopRejected
-	if static {
-		memory = memory.ResumeStatic()
-	}
-	w := newWorker(l, pod, static, memory)
 	l.started++
-	w.number, w.wasRejected = l.started, wasRejected
+	w.number = l.started
 	l.workers[pod.UID] = w
-	if memory.Admitted && memory.Terminal == nil {
+	if w.memory.Admitted && w.memory.Terminal == nil {
 		contain.Do(component, w.name.String(), func() { l.admitted[pod.UID] = podlife.Reserve(w.allocatedPod()) })
 	}
 	l.wg.Go(func() { w.run(l.ctx) })
@@ -312,7 +307,7 @@ func (l *Loop) Releasing(uid types.UID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w := l.workers[uid]
-	return w != nil && w.terminal.Load() && !w.ended.Load()
+	return w != nil && w.stage() == stageTerminal
 }
 
 // Pods returns all pods with their newest status. The caller must not modify them.

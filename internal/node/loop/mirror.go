@@ -25,7 +25,7 @@ func (l *Loop) SetMirror(mirror *v1.Pod) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := nameOf(mirror)
-	if w := l.staticWorker(name); w != nil && podlife.Mirrors(mirror, w.uid, w.terminal.Load()) {
+	if w := l.staticWorker(name); w != nil && podlife.Mirrors(mirror, w.uid, w.stage() >= stageTerminal) {
 		w.queue.put(func(u *updates) { u.mirror, u.mirrorDeleted = mirror, false })
 		return
 	}
@@ -104,7 +104,7 @@ func (l *Loop) syncMirror(name types.NamespacedName) (done bool, err error) {
 	case w == nil:
 		return true, l.cfg.MirrorPods.Remove(l.ctx, name.Namespace, name.Name)
 	}
-	mirror, err := l.cfg.MirrorPods.Ensure(l.ctx, manifest, w.terminal.Load())
+	mirror, err := l.cfg.MirrorPods.Ensure(l.ctx, manifest, w.stage() >= stageTerminal)
 	if mirror != nil && err == nil {
 		w.queue.put(func(u *updates) { u.mirror, u.mirrorDeleted = mirror, false })
 	}

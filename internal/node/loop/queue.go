@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/node/dependency"
 	"github.com/proa-project/proa/internal/node/observe"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -29,6 +30,7 @@ type updates struct {
 // finishedAction pairs an action's outcome with a runtime snapshot taken after the action.
 type finishedAction struct {
 	outcome  podlife.Outcome
+	reads    *dependency.Set
 	snapshot *observe.Snapshot // nil: the action changes nothing in the runtime
 }
 

@@ -3,8 +3,6 @@ package loop
 import (
 	"cmp"
 	"context"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -14,60 +12,27 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/journal"
-	"github.com/proa-project/proa/internal/node/observe"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// worker holds the state of one pod's goroutine. Other goroutines may access only w.queue, the atomic fields, and
-// fields with a documented lock.
+// worker holds the state of one pod's goroutine. Other goroutines may access only the first group of fields, which
+// never change, and shared.
 type worker struct {
-	wasRejected bool // the pod was rejected at admission before the agent restarted
-
 	loop   *Loop
 	uid    types.UID
 	name   types.NamespacedName
 	static bool
 	number int // sequence number in start order
-	queue  *updateQueue
-	latest atomic.Pointer[v1.Pod] // the pod with its newest status, read by other goroutines
-	// terminal is set before the pod is reported as Succeeded or Failed. It is safe for concurrent use.
-	terminal atomic.Bool
 
-	object   *v1.Pod // the unmodified pod from its source
-	pod      *v1.Pod // the pod with the node's kubernetes.io/config.* annotations added
-	seen     string  // when the agent first saw the pod, for the config.seen annotation
-	orphaned bool
-	// successor is set if the Pod reappears in the API after its deletion. A new worker is started for it when this
-	// worker exits.
-	successor *v1.Pod
-	// released is true once the pod reserves no resources anymore. Guarded by Loop.mu.
-	released bool
-	// endedFor is the sequence number of the newest watcher that was sent this pod's Deleted event. It prevents
-	// duplicate events. Guarded by watchers.mu.
-	endedFor int
-	mirror   *v1.Pod
-	eviction *podlife.Desired
-	victims  []*v1.Pod // pods preempted to make room for this pod
-	resumed  bool      // the pod was admitted before an agent restart, and its devices are not rechecked yet
+	shared
+	source
+	admission
+	observation
+	published
 
-	memory       podlife.Memory
-	observed     podlife.Observed
-	seq          uint64 // sequence number of the last applied snapshot
-	observing    bool   // a query of the runtime is in progress
-	observeAgain bool   // run another query when the current one finishes
-	running      map[string]*runningAction
-	outcomes     []podlife.Outcome     // action results that the next sync will process
-	probes       []podlife.ProbeResult // probe results that the next sync will process
-	// firstSeen is the starting point of the pod start latency metric. It is zero if there is nothing to record: the
-	// metric was already recorded, or the pod was admitted before an agent restart.
-	firstSeen        time.Time
-	deviceReports    int // number of calls of Loop.DevicesChanged
-	status           v1.PodStatus
-	reported         bool
-	ended            atomic.Bool  // the pod has terminated and its node resources are released
-	reportedInputs   statusInputs // inputs of the last status computation
-	probedContainers []ProbedContainer
-	volumePod        *v1.Pod // the Pod as of the last write of its downward API volumes
+	memory  podlife.Memory
+	running map[string]*runningAction     // by action ID
+	waiting map[string]context.CancelFunc // by the ID of a failed action; see wakeOnChange
 
 	timer       clock.Timer
 	clockOffset time.Duration // sum of the wall clock's jumps at the last decision
@@ -75,12 +40,23 @@ type worker struct {
 
 func newWorker(l *Loop, pod *v1.Pod, static bool, m podlife.Memory) *worker {
 	w := &worker{
-		loop: l, uid: pod.UID, name: nameOf(pod), static: static, queue: newUpdateQueue(), memory: m, resumed: m.Admitted,
-		seen: l.cfg.Clock.Now().Format(time.RFC3339Nano), running: map[string]*runningAction{},
+		loop: l, uid: pod.UID, name: nameOf(pod), static: static, memory: m,
+		shared: shared{queue: newUpdateQueue()}, source: source{seen: l.cfg.Clock.Now().Format(time.RFC3339Nano)},
+		running: map[string]*runningAction{}, waiting: map[string]context.CancelFunc{},
 	}
 	w.setObject(updates{pod: pod})
-	w.terminal.Store(m.Terminal != nil)
-	if !m.Admitted {
+	if m.Stop != nil && m.Stop.Kind == podlife.StopRejected {
+		w.prior = wasRejected
+	}
+	if static {
+		w.memory = m.ResumeStatic()
+	}
+	if w.memory.Terminal != nil {
+		w.advance(stageTerminal)
+	}
+	if w.memory.Admitted {
+		w.prior = wasAdmitted
+	} else {
 		w.firstSeen = l.cfg.Clock.Now()
 	}
 	if !podlife.HasClaims(pod) && !l.cfg.HasDevices[pod.UID] {
@@ -128,8 +104,8 @@ const admitRetryInterval = 100 * time.Millisecond
 func (w *worker) sync(ctx context.Context) bool {
 	u := w.queue.take()
 	w.applyUpdates(ctx, u)
-	if w.resumed && w.observed.Known {
-		w.resumed, w.eviction = false, cmp.Or(w.eviction, w.loop.readmit(w))
+	if w.prior == wasAdmitted && w.observed.Known {
+		w.prior, w.eviction = noVerdict, cmp.Or(w.eviction, w.loop.readmit(w))
 	}
 	want := desiredState(w.pod, w.orphaned, w.eviction)
 	undecided := false
@@ -147,7 +123,9 @@ func (w *worker) sync(ctx context.Context) bool {
 		Policy: w.loop.cfg.Policy, Now: now, ClockJump: offset - w.clockOffset,
 	})
 	w.memory, w.outcomes, w.probes, w.clockOffset = out.Memory, nil, nil, offset
-	w.terminal.Store(w.memory.Terminal != nil)
+	if w.memory.Terminal != nil {
+		w.advance(stageTerminal)
+	}
 	if out.Forget {
 		w.recordDecision(out)
 		w.finish()
@@ -159,7 +137,7 @@ func (w *worker) sync(ctx context.Context) bool {
 		w.loop.updateReservation(w.pod, w.memory)
 	}
 	w.updateStatus(changed)
-	if w.memory.Phase == podlife.Done && !w.ended.Swap(true) {
+	if w.memory.Phase == podlife.Done && w.advance(stageEnded) {
 		w.loop.podEnded(w)
 	}
 	w.startActions(ctx, out)
@@ -204,9 +182,10 @@ func (w *worker) applyUpdates(ctx context.Context, u updates) {
 	}
 	for _, e := range u.finished {
 		w.actionFinished(e)
+		w.wakeOnChange(ctx, e)
 	}
 	if u.snapshot != nil || u.observeErr != nil {
-		w.observing = false
+		u.observe, w.query = u.observe || w.query == queryOutdated, queryIdle
 		w.applySnapshot(u.snapshot)
 		if u.observeErr != nil {
 			w.loop.cfg.Log.Warn("Querying the runtime for a pod failed, trying again", pods.LogAttr(w.pod), "err", u.observeErr)
@@ -216,61 +195,9 @@ func (w *worker) applyUpdates(ctx context.Context, u updates) {
 	if u.devices {
 		w.deviceReports++
 	}
-	if u.observe || w.observeAgain && !w.observing {
+	if u.observe {
 		w.observe(ctx)
 	}
-}
-
-// applySnapshot stores a runtime snapshot in the worker's state, unless a newer one was already applied.
-func (w *worker) applySnapshot(s *observe.Snapshot) {
-	if s == nil || s.Seq <= w.seq {
-		return
-	}
-	w.seq = s.Seq
-	w.observed.Known = true
-	w.recordExits(w.observed.Instances, s.Instances)
-	w.observed.Sandboxes, w.observed.Instances = s.Sandboxes, s.Instances
-}
-
-// observe queries the runtime in the background, one query at a time.
-func (w *worker) observe(ctx context.Context) {
-	if w.observing {
-		w.observeAgain = true
-		return
-	}
-	w.observing, w.observeAgain = true, false
-	w.loop.wg.Go(func() {
-		s, err := w.queryRuntime(ctx)
-		w.queue.put(func(u *updates) {
-			if err != nil {
-				u.observeErr = err
-				return
-			}
-			if u.snapshot == nil || u.snapshot.Seq < s.Seq {
-				u.snapshot = &s
-			}
-		})
-	})
-}
-
-// queryRuntime returns the pod's state in the runtime. It is safe for concurrent use.
-func (w *worker) queryRuntime(ctx context.Context) (s observe.Snapshot, err error) {
-	err = contain.Run(component, w.name.String(), func() (err error) {
-		s, err = w.loop.cfg.Observer.Pod(ctx, w.uid)
-		return err
-	})
-	return s, err
-}
-
-// observeLater retries a failed query after a second.
-func (w *worker) observeLater(ctx context.Context) {
-	w.loop.wg.Go(func() {
-		select {
-		case <-ctx.Done():
-		case <-w.loop.cfg.Clock.After(time.Second):
-			w.queue.put(func(u *updates) { u.observe = true })
-		}
-	})
 }
 
 // allocatedPod returns the pod with the resources that are allocated to it.
@@ -315,57 +242,6 @@ func terminationSpec(s *v1.PodSpec) *v1.PodSpec {
 	}
 	out.InitContainers, out.Containers = brief(s.InitContainers), brief(s.Containers)
 	return out
-}
-
-// recordDecision updates what `proa why` shows.
-func (w *worker) recordDecision(out podlife.Output) {
-	e := Explanation{
-		UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Phase: out.Phase, WakeAt: out.WakeAt, Probes: probeVerdicts(out.Memory),
-	}
-	for _, f := range w.running {
-		e.InFlight = append(e.InFlight, InFlight{Kind: f.action.Kind, Container: f.action.Container, Why: f.action.Why, Since: f.since})
-	}
-	for _, wait := range out.Waits {
-		e.Waits = append(e.Waits, Wait{Wait: wait})
-	}
-	if err := w.loop.explanations.update(e, out.Log, w.currentSpans()); err != nil {
-		w.loop.cfg.Log.Warn("Failed to save pod history", pods.LogAttr(w.pod), "err", err)
-	}
-}
-
-// containersToProbe lists the running containers that have probes.
-func (w *worker) containersToProbe() []ProbedContainer {
-	var out []ProbedContainer
-	add := func(list []v1.Container, statuses []v1.ContainerStatus, sidecarsOnly bool) {
-		for i := range list {
-			c := &list[i]
-			if sidecarsOnly && !pods.IsSidecar(c) || c.StartupProbe == nil && c.LivenessProbe == nil && c.ReadinessProbe == nil {
-				continue
-			}
-			at := slices.IndexFunc(statuses, func(s v1.ContainerStatus) bool { return s.Name == c.Name && s.State.Running != nil })
-			if at < 0 {
-				continue
-			}
-			id := statuses[at].ContainerID[len(w.loop.cfg.RuntimeName)+len("://"):]
-			out = append(out, ProbedContainer{
-				Name: c.Name, ID: id, PodIP: w.status.PodIP, StartedAt: w.startedAt(id), Started: *statuses[at].Started, Stopping: w.memory.Stop != nil,
-			})
-		}
-	}
-	add(w.pod.Spec.InitContainers, w.status.InitContainerStatuses, true)
-	add(w.pod.Spec.Containers, w.status.ContainerStatuses, false)
-	return out
-}
-
-// startedAt returns a container's exact start time from the runtime. The time in the pod status is
-// truncated to seconds.
-func (w *worker) startedAt(id string) time.Time {
-	for i := range w.observed.Instances {
-		if w.observed.Instances[i].ID == id {
-			return w.observed.Instances[i].StartedAt
-		}
-	}
-	return time.Time{}
 }
 
 // setTimer sets the timer to the given time.

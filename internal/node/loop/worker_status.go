@@ -2,10 +2,12 @@ package loop
 
 import (
 	"reflect"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/podlife"
 	"github.com/proa-project/proa/internal/node/podstatus"
 )
@@ -37,8 +39,8 @@ func (w *worker) statusInputs() statusInputs {
 // updateStatus computes the status if its inputs have changed, and passes it to the API server and
 // to readers in this process.
 func (w *worker) updateStatus(changed bool) {
-	basis := w.statusInputs()
-	if !w.observed.Known || w.reported && !changed && basis == w.reportedInputs {
+	basis, reported := w.statusInputs(), w.latest.Load() != nil
+	if !w.observed.Known || reported && !changed && basis == w.reportedInputs {
 		return
 	}
 	w.reportedInputs = basis
@@ -47,8 +49,8 @@ func (w *worker) updateStatus(changed bool) {
 		Pod: podlife.AllocatedPod(object, w.memory), Previous: w.previousStatus(), Observed: w.observed, Memory: w.memory, HostIPs: w.loop.cfg.HostIPs(),
 		Devices: w.deviceHealth(), Runtime: w.loop.cfg.RuntimeName, RecursiveReadOnly: w.recursiveReadOnly(object), Now: w.loop.cfg.Wall.Now(),
 	})
-	same := w.reported && sameStatus(&status, &w.status)
-	w.status, w.reported = status, true
+	same := reported && sameStatus(&status, &w.status)
+	w.status = status
 	w.countStart()
 	shown := *w.allocatedPod()
 	shown.Status = status
@@ -94,7 +96,7 @@ func (w *worker) countStart() {
 // previousStatus returns the last status computed here or, after a restart of the agent, the one in
 // the API.
 func (w *worker) previousStatus() v1.PodStatus {
-	if w.reported {
+	if w.latest.Load() != nil {
 		return w.status
 	}
 	return w.apiObject().Status
@@ -118,4 +120,55 @@ func (w *worker) recursiveReadOnly(pod *v1.Pod) bool {
 		return w.loop.cfg.RecursiveReadOnly[w.observed.Sandboxes[0].Handler]
 	}
 	return pod.Spec.RuntimeClassName == nil && w.loop.cfg.RecursiveReadOnly[""]
+}
+
+// recordDecision updates what `proa why` shows.
+func (w *worker) recordDecision(out podlife.Output) {
+	e := Explanation{
+		UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Phase: out.Phase, WakeAt: out.WakeAt, Probes: probeVerdicts(out.Memory),
+	}
+	for _, f := range w.running {
+		e.InFlight = append(e.InFlight, InFlight{Kind: f.action.Kind, Container: f.action.Container, Why: f.action.Why, Since: f.since})
+	}
+	for _, wait := range out.Waits {
+		e.Waits = append(e.Waits, Wait{Wait: wait})
+	}
+	if err := w.loop.explanations.update(e, out.Log, w.currentSpans()); err != nil {
+		w.loop.cfg.Log.Warn("Failed to save pod history", pods.LogAttr(w.pod), "err", err)
+	}
+}
+
+// containersToProbe lists the running containers that have probes.
+func (w *worker) containersToProbe() []ProbedContainer {
+	var out []ProbedContainer
+	add := func(list []v1.Container, statuses []v1.ContainerStatus, sidecarsOnly bool) {
+		for i := range list {
+			c := &list[i]
+			if sidecarsOnly && !pods.IsSidecar(c) || c.StartupProbe == nil && c.LivenessProbe == nil && c.ReadinessProbe == nil {
+				continue
+			}
+			at := slices.IndexFunc(statuses, func(s v1.ContainerStatus) bool { return s.Name == c.Name && s.State.Running != nil })
+			if at < 0 {
+				continue
+			}
+			id := statuses[at].ContainerID[len(w.loop.cfg.RuntimeName)+len("://"):]
+			out = append(out, ProbedContainer{
+				Name: c.Name, ID: id, PodIP: w.status.PodIP, StartedAt: w.startedAt(id), Started: *statuses[at].Started, Stopping: w.memory.Stop != nil,
+			})
+		}
+	}
+	add(w.pod.Spec.InitContainers, w.status.InitContainerStatuses, true)
+	add(w.pod.Spec.Containers, w.status.ContainerStatuses, false)
+	return out
+}
+
+// startedAt returns a container's exact start time from the runtime. The time in the pod status is
+// truncated to seconds.
+func (w *worker) startedAt(id string) time.Time {
+	for i := range w.observed.Instances {
+		if w.observed.Instances[i].ID == id {
+			return w.observed.Instances[i].StartedAt
+		}
+	}
+	return time.Time{}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"log/slog"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -12,36 +13,24 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/node/container"
-	"github.com/proa-project/proa/internal/node/cri"
 )
 
-// Relist intervals. With CRI events, the relist only catches missed events.
 const (
-	relistWithEvents    = 10 * time.Second
-	relistWithoutEvents = time.Second
-	resubscribeDelay    = time.Second
+	relistPeriod     = 10 * time.Second // the relist only catches missed events
+	resubscribeDelay = time.Second
 )
 
 // Watch invokes the callback with the UID of every pod that has changed in the runtime, until ctx is canceled.
 func (o *Observer) Watch(ctx context.Context, clk clock.WithTicker, log *slog.Logger, changed func(types.UID)) {
-	period := relistWithoutEvents
-	done := make(chan struct{})
-	if events, ok := o.runtime.(cri.Events); ok {
-		period = relistWithEvents
-		go func() {
-			defer close(done)
-			o.followEvents(ctx, events, clk, log, changed)
-		}()
-	} else {
-		close(done)
-	}
-	o.relist(ctx, period, clk, log, changed)
-	<-done
+	var events sync.WaitGroup
+	events.Go(func() { o.followEvents(ctx, clk, log, changed) })
+	o.relist(ctx, clk, log, changed)
+	events.Wait()
 }
 
-func (o *Observer) followEvents(ctx context.Context, events cri.Events, clk clock.Clock, log *slog.Logger, changed func(types.UID)) {
+func (o *Observer) followEvents(ctx context.Context, clk clock.Clock, log *slog.Logger, changed func(types.UID)) {
 	for ctx.Err() == nil {
-		err := events.ContainerEvents(ctx, func(e *runtimeapi.ContainerEventResponse) {
+		err := o.runtime.ContainerEvents(ctx, func(e *runtimeapi.ContainerEventResponse) {
 			if uid := e.GetPodSandboxStatus().GetMetadata().GetUid(); uid != "" {
 				changed(types.UID(uid))
 			}
@@ -57,8 +46,8 @@ func (o *Observer) followEvents(ctx context.Context, events cri.Events, clk cloc
 	}
 }
 
-func (o *Observer) relist(ctx context.Context, period time.Duration, clk clock.WithTicker, log *slog.Logger, changed func(types.UID)) {
-	ticker := clk.NewTicker(period)
+func (o *Observer) relist(ctx context.Context, clk clock.WithTicker, log *slog.Logger, changed func(types.UID)) {
+	ticker := clk.NewTicker(relistPeriod)
 	defer ticker.Stop()
 	last := map[types.UID]uint64{}
 	for {

@@ -140,7 +140,7 @@ type Outcome struct {
 	// RetryNow requests an immediate retry of all failed actions, because the cause of the failure may be gone. Such an
 	// Outcome is only a notification and has no Action.
 	RetryNow bool
-	// AddedImage, if set, names an image (as written in the pod spec) that has just appeared on the node. Such an Outcome
-	// is only a notification and has no Action.
+	// AddedImage, if set, names an image (as written in the pod spec) that has just appeared on the node, or whose
+	// pull secrets have changed. Such an Outcome is only a notification and has no Action.
 	AddedImage string
 }

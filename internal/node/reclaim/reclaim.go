@@ -22,7 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/node/stats"
 )
 
-// Config configures New. All fields are required.
+// Config configures New. All fields but PruneCache are required.
 type Config struct {
 	Settings  *settings.Settings
 	ImagesDir string
@@ -35,6 +35,8 @@ type Config struct {
 	Stats     *stats.Provider
 	Metrics   *metrics.Metrics
 
+	// PruneCache deletes cached layers that belong to no image. It is nil if the runtime has no such cache.
+	PruneCache func(context.Context) error
 	// Pressure is called with the node's pressure conditions whenever they change.
 	Pressure func(map[v1.NodeConditionType]bool)
 	Recorder record.EventRecorder
@@ -52,7 +54,7 @@ type Loops struct {
 
 // New applies the node's allocatable limits to the cgroup of all pods and creates the Loops.
 func New(c Config) (l Loops, err error) {
-	l.Images, err = imagegc.New(imagegc.Config{Images: c.Images, Runtime: c.Runtime, Dir: c.ImagesDir, Policy: c.Settings.Images, Report: c.Warn, Log: c.Log})
+	l.Images, err = imagegc.New(imagegc.Config{Images: c.Images, Runtime: c.Runtime, PruneCache: c.PruneCache, Dir: c.ImagesDir, Policy: c.Settings.Images, Report: c.Warn, Log: c.Log})
 	if err != nil {
 		return l, err
 	}

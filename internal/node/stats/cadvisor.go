@@ -11,7 +11,7 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-// ContainerMetrics is implemented by runtimes that report container metrics under cAdvisor's names.
+// ContainerMetrics reports container metrics under cAdvisor's names. A runtime without them returns an error.
 type ContainerMetrics interface {
 	ListMetricDescriptors(context.Context, *runtimeapi.ListMetricDescriptorsRequest) (*runtimeapi.ListMetricDescriptorsResponse, error)
 	ListPodSandboxMetrics(context.Context, *runtimeapi.ListPodSandboxMetricsRequest) (*runtimeapi.ListPodSandboxMetricsResponse, error)
@@ -23,15 +23,14 @@ type CgroupMetrics func(ctx context.Context, cgroups []string) ([]*runtimeapi.Me
 
 // cgroupSamples adds the samples of containers, pods and the node from the best source that the runtime has.
 func (p *Provider) cgroupSamples(ctx context.Context, s *samples) error {
-	runtime, ok := p.cfg.Runtime.(ContainerMetrics)
-	if !ok || p.cfg.CgroupMetrics == nil {
+	if p.cfg.CgroupMetrics == nil {
 		summary, err := p.Summary(ctx, true)
 		if err == nil {
 			cadvisorMetrics(s, summary, p.containerMetrics(ctx))
 		}
 		return err
 	}
-	described, err := runtime.ListMetricDescriptors(ctx, &runtimeapi.ListMetricDescriptorsRequest{})
+	described, err := p.cfg.Runtime.ListMetricDescriptors(ctx, &runtimeapi.ListMetricDescriptorsRequest{})
 	if err != nil {
 		return err
 	}
@@ -71,15 +70,11 @@ type runtimeMetrics struct {
 // containerMetrics returns the runtime's container metrics, or nil if they are
 // unsupported or unavailable.
 func (p *Provider) containerMetrics(ctx context.Context) *runtimeMetrics {
-	runtime, ok := p.cfg.Runtime.(ContainerMetrics)
-	if !ok {
-		return nil
-	}
-	described, err := runtime.ListMetricDescriptors(ctx, &runtimeapi.ListMetricDescriptorsRequest{})
+	described, err := p.cfg.Runtime.ListMetricDescriptors(ctx, &runtimeapi.ListMetricDescriptorsRequest{})
 	if err != nil {
 		return nil
 	}
-	metrics, err := runtime.ListPodSandboxMetrics(ctx, &runtimeapi.ListPodSandboxMetricsRequest{})
+	metrics, err := p.cfg.Runtime.ListPodSandboxMetrics(ctx, &runtimeapi.ListPodSandboxMetricsRequest{})
 	if err != nil {
 		p.cfg.Log.Warn("Failed to read container metrics", "err", err)
 		return nil

@@ -27,6 +27,7 @@ const (
 
 // Runtime is the part of the container runtime that the provider uses.
 type Runtime interface {
+	ContainerMetrics
 	ListPodSandboxStats(context.Context, *runtimeapi.ListPodSandboxStatsRequest) (*runtimeapi.ListPodSandboxStatsResponse, error)
 }
 

@@ -63,6 +63,14 @@ func (f fakeRuntime) ListPodSandboxStats(context.Context, *runtimeapi.ListPodSan
 	}}}, f.err
 }
 
+func (fakeRuntime) ListMetricDescriptors(context.Context, *runtimeapi.ListMetricDescriptorsRequest) (*runtimeapi.ListMetricDescriptorsResponse, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (fakeRuntime) ListPodSandboxMetrics(context.Context, *runtimeapi.ListPodSandboxMetricsRequest) (*runtimeapi.ListPodSandboxMetricsResponse, error) {
+	return nil, errors.ErrUnsupported
+}
+
 func newProvider(t *testing.T, runtime Runtime) *Provider {
 	t.Helper()
 	dir := t.TempDir()

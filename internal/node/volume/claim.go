@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,10 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/node/dependency"
 )
 
 // claimProtection is the finalizer that delays a claim's deletion until no pod uses the claim.
@@ -42,9 +44,10 @@ func (m *Manager) claimedVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume
 }
 
 // boundVolume returns the PersistentVolume bound to the named claim. It uses direct reads instead of a watch, because a
-// binding never changes and nodes are not authorized to list claims.
+// binding never changes.
 func (m *Manager) boundVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume, name string) (*v1.PersistentVolume, error) {
-	claim, err := m.cfg.Client.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, name, metav1.GetOptions{})
+	node, watcher := m.cfg.Client.CoreV1(), cmp.Or(m.cfg.ClaimWatcher, m.cfg.Client).CoreV1()
+	claim, err := dependency.GetWatchingAs(ctx, node.PersistentVolumeClaims(pod.Namespace), watcher.PersistentVolumeClaims(pod.Namespace), name)
 	if err != nil {
 		return nil, fmt.Errorf("failed to fetch PVC from API server: %w", err)
 	}
@@ -61,7 +64,7 @@ func (m *Manager) boundVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume, 
 			return nil, err
 		}
 	}
-	volume, err := m.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	volume, err := dependency.GetWatchingAs(ctx, node.PersistentVolumes(), watcher.PersistentVolumes(), claim.Spec.VolumeName)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("failed to fetch PV %s from API server: %w", claim.Spec.VolumeName, err)

@@ -35,7 +35,7 @@ const (
 	// retryToken is the minimum interval between two attempts to rotate a token.
 	retryToken = 10 * time.Second
 	// retryBusy is the requeue delay for refreshing a pod whose volumes are being set up or torn down.
-	retryBusy = time.Second
+	retryBusy = 100 * time.Millisecond
 	// maxBackoff caps the delay after failed refreshes, at about the kubelet's limit for volume operations.
 	maxBackoff = 2 * time.Minute
 	// refreshWorkers is the number of pods refreshed concurrently. Several are needed because a certificate signer may
@@ -53,6 +53,8 @@ type Config struct {
 	Mounts nodespec.Mounts
 	// Client reads the API objects that volumes reference.
 	Client kubernetes.Interface
+	// ClaimWatcher may watch claims and PersistentVolumes, which a node may only get. If nil, Client is used.
+	ClaimWatcher kubernetes.Interface
 	// Allocatable returns the node's allocatable resources, which are the default for unset limits. It may be nil.
 	Allocatable func() v1.ResourceList
 	// RecursiveReadOnly reports whether a runtime handler can mount recursively read-only; nil means false.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/kube/clusterrole"
+	"github.com/proa-project/proa/internal/kube/identity"
 )
 
 // The default roles have upstream's names and permissions, because many manifests bind to
@@ -190,7 +191,7 @@ var defaultRoles = []defaultRole{
 	{"proa:controller:certificate-controller", "", []string{`approve | certificates.k8s.io | signers | kubernetes.io/kubelet-serving`}},
 }
 
-const nodeServices = "proa:node-services"
+const nodeServices = identity.NodeServicesUser
 
 // ImageRegistryPath is the prefix of the paths at which nodes may read the cluster's image registry.
 const ImageRegistryPath = "/proa/registry/"

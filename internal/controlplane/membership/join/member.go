@@ -30,6 +30,7 @@ import (
 	"k8s.io/client-go/util/keyutil"
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
@@ -40,7 +41,7 @@ const (
 	clientQPS, clientBurst = 50, 100
 	// servicesUser is the user that a node impersonates for its service proxy, DNS server
 	// and volume provisioner, which read more than the node authorizer allows.
-	servicesUser = "proa:node-services"
+	servicesUser = identity.NodeServicesUser
 )
 
 var errUnknownToken = errors.New("the token is unknown to the server or has expired: create another with `proa token create`")
