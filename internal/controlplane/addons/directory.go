@@ -80,6 +80,7 @@ func (f *Directory) scan(ctx context.Context, now time.Time) error {
 }
 
 func (f *Directory) apply(ctx context.Context, path string, known *file, now time.Time) {
+	pending := known.next.IsZero() || known.failure != ""
 	known.next = now.Add(reapplyInterval)
 	content, err := trust.ReadFile(path)
 	if err == nil {
@@ -93,4 +94,16 @@ func (f *Directory) apply(ctx context.Context, path string, known *file, now tim
 		f.Log.Warn("Failed to apply a manifest, will retry", "file", path, "err", err)
 	}
 	known.failure = failure
+	if pending && err == nil {
+		f.retryFailed(now)
+	}
+}
+
+// retryFailed makes the files that have failed due, because another one may have created what they lack.
+func (f *Directory) retryFailed(now time.Time) {
+	for _, known := range f.files {
+		if known.failure != "" {
+			known.next = now
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/endpoints/filters"
 	"k8s.io/apiserver/pkg/registry/generic"
 	genericserver "k8s.io/apiserver/pkg/server"
@@ -28,6 +30,7 @@ func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionser
 	c := *g
 	c.PostStartHooks = map[string]genericserver.PostStartHookConfigEntry{}
 	c.OpenAPIV3Config = openapi.Extensions(extensionserver.Scheme)
+	c.AdmissionControl = admission.NewChainHandler(keepEstablishedTime{admission.NewHandler(admission.Update)}, g.AdmissionControl)
 	c.RESTOptionsGetter = definitionStorage{s.backend}
 	c.MergedResourceConfig = serverstore.NewResourceConfig()
 	c.MergedResourceConfig.EnableVersions(apiextensionsv1.SchemeGroupVersion)
@@ -50,8 +53,9 @@ func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionser
 	// The apiextensions controller publishes the OpenAPI v2 schemas of custom resources through these fields.
 	crds.GenericAPIServer.StaticOpenAPISpec = openapi.EmptyV2()
 	crds.GenericAPIServer.OpenAPIVersionedService = s.openapi.V2
-	_, err = crds.Informers.Apiextensions().V1().CustomResourceDefinitions().Informer().AddEventHandler(s.openapi.CRDHandler())
-	return crds, err
+	definitions := crds.Informers.Apiextensions().V1().CustomResourceDefinitions().Informer()
+	_, err = definitions.AddEventHandler(s.openapi.CRDHandler())
+	return crds, errors.Join(err, definitions.SetTransform(s.config.skipCreateDelay))
 }
 
 // definitionStorage configures the storage of CustomResourceDefinition objects.

@@ -66,6 +66,19 @@ func TestCustomResources(t *testing.T) {
 	contains(t, k.fails("", "get", "boats"), "the server doesn't have a resource type")
 }
 
+// A changed name makes the library write its cached copy of the conditions back.
+func TestTheEstablishedTimeIsStoredUnchanged(t *testing.T) {
+	k := newKubectl(t, apitest.Start(t))
+	k.stdin(crdYAML, "create", "-f", "-")
+	k.run("wait", "--for=condition=Established", "crd/boats.sea.example")
+	k.run("patch", "crd/boats.sea.example", "--type=merge", "-p", `{"spec":{"names":{"shortNames":["bt"]}}}`)
+	k.run("wait", "--for=jsonpath={.status.acceptedNames.shortNames[0]}=bt", "crd/boats.sea.example")
+	times := k.run("get", "crd/boats.sea.example", "-o", `jsonpath={.metadata.creationTimestamp} {.status.conditions[?(@.type=="Established")].lastTransitionTime}`)
+	if created, established, _ := strings.Cut(times, " "); established < created {
+		t.Errorf("created at %s, but established at %s", created, established)
+	}
+}
+
 // TestDeleteNewDefinitions deletes definitions whose resources have not been used yet. The library then looks for objects to delete.
 func TestDeleteNewDefinitions(t *testing.T) {
 	s := apitest.Start(t)

@@ -49,6 +49,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/tainteviction"
 	"github.com/proa-project/proa/internal/controlplane/controllers/ttl"
 	"github.com/proa-project/proa/internal/controlplane/controllers/volumeexpand"
+	"github.com/proa-project/proa/internal/controlplane/controllers/wake"
 	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
@@ -77,6 +78,10 @@ func All(ctx context.Context, shared Deps) (loops []*reconcile.Loop, err error) 
 	if err != nil {
 		return nil, err
 	}
+	changes, err := wake.Watch(ctx, shared.Informers, manager.Metadata)
+	if err != nil {
+		return nil, err
+	}
 	for _, c := range constructors {
 		d, err := manager.withAccount(c.account)
 		if err != nil {
@@ -87,6 +92,7 @@ func All(ctx context.Context, shared Deps) (loops []*reconcile.Loop, err error) 
 			return nil, fmt.Errorf("create controllers: %w", err)
 		}
 		if loop != nil {
+			loop.WakeBy(changes)
 			loops = append(loops, loop)
 		}
 	}

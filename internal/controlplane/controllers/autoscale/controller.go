@@ -118,6 +118,9 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 		out.Err = err
 	}
 	recordReconciliation(a, out, c.clock.Since(began))
+	if out.NoTarget {
+		return reconcile.Waiting(out.Err.Error())
+	}
 	return nil // an early retry would scale again before the metrics reflect the last change
 }
 

@@ -41,6 +41,8 @@ type Output struct {
 	Proposals     []int32 // the replicas that each metric demands, or -1 if it failed
 	History       History
 	Err           error // may be set together with Rescale if only some metrics failed
+	// NoTarget is set if Err is the failure to read the scale of the target.
+	NoTarget bool
 }
 
 // Event is an event to record on the autoscaler.
@@ -257,7 +259,7 @@ func NotRescaled(out Output, a *v2.HorizontalPodAutoscaler, err error, now time.
 
 // Unscalable returns the Output for a target whose scale subresource could not be read.
 func Unscalable(a *v2.HorizontalPodAutoscaler, err error, now time.Time) Output {
-	out := Output{Status: *a.Status.DeepCopy(), Err: err}
+	out := Output{Status: *a.Status.DeepCopy(), Err: err, NoTarget: true}
 	setCondition(&out.Status, v2.AbleToScale, false, "FailedGetScale", fmt.Sprintf("the HPA controller was unable to get the target's current scale: %v", err), now)
 	out.Events = []Event{{v1.EventTypeWarning, "FailedGetScale", err.Error()}}
 	return out

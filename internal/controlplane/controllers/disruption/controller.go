@@ -2,6 +2,7 @@
 package disruption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,7 +128,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 	}
 	o, err := c.evaluate(ctx, b)
 	if errors.Is(err, errNoController) || errors.Is(err, errNoScale) {
-		return c.write(ctx, b, failedStatus(b, err)) // retrying would only repeat the event
+		return cmp.Or[error](c.write(ctx, b, failedStatus(b, err)), reconcile.Waiting(err.Error())) // a backoff would only repeat the event
 	}
 	if err != nil {
 		return errors.Join(c.write(ctx, b, failedStatus(b, err)), err)

@@ -8,6 +8,7 @@ package namespace
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,7 +20,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
+	listers "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
@@ -59,7 +62,29 @@ func New(client kubernetes.Interface, objects metadata.Interface, factory inform
 		}
 		return c.reconcile(ctx, key)
 	})
-	return c.loop, c.loop.Watch(namespaces.Informer(), nil)
+	pods, claims := informer.Pods(factory).Informer(), informer.PersistentVolumeClaims(factory).Informer()
+	return c.loop, errors.Join(
+		c.loop.Watch(namespaces.Informer(), nil),
+		c.loop.WatchChanges(pods, lastDeleted(pods.GetIndexer(), namespaces.Lister())),
+		c.loop.WatchChanges(claims, lastDeleted(claims.GetIndexer(), namespaces.Lister())),
+	)
+}
+
+// lastDeleted returns an event handler that queues a terminating namespace once it has none of the objects left.
+func lastDeleted(objects cache.Indexer, namespaces listers.NamespaceLister) func(old, current any) []string {
+	return func(old, current any) []string {
+		if current != nil {
+			return nil
+		}
+		ns, err := namespaces.Get(old.(metav1.Object).GetNamespace())
+		if err != nil || ns.DeletionTimestamp == nil {
+			return nil
+		}
+		if left, err := objects.IndexKeys(cache.NamespaceIndex, ns.Name); err != nil || len(left) > 0 {
+			return nil
+		}
+		return []string{ns.Name}
+	}
 }
 
 func (c *controller) reconcile(ctx context.Context, name string) error {
@@ -75,6 +100,9 @@ func (c *controller) reconcile(ctx context.Context, name string) error {
 	switch {
 	case !found.empty():
 		c.loop.AddAfter(name, retryDelay(c.clock.Since(ns.DeletionTimestamp.Time)))
+		if err == nil && len(found.failures) > 0 {
+			return reconcile.Waiting(strings.Join(found.failures, "\n"))
+		}
 	case slices.Contains(ns.Spec.Finalizers, v1.FinalizerKubernetes):
 		return c.finalize(ctx, ns)
 	}

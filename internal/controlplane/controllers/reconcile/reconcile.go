@@ -1,10 +1,11 @@
 // Package reconcile provides the work queue loop that all controllers share. Informer events add keys to the queue, and
 // one function reconciles each key. Namespaces are served round-robin. A key whose reconciliation fails or panics is
-// requeued with exponential backoff.
+// requeued with exponential backoff, or as soon as an object that its error names changes (see package wake).
 package reconcile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/proa-project/proa/internal/controlplane/controllers/wake"
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/sys/wallclock"
 )
@@ -60,6 +62,7 @@ type Loop struct {
 	queue     workqueue.TypedRateLimitingInterface[string]
 	order     *fairQueue
 	wall      *wallclock.Clock
+	waiter    *wake.Waiter
 	synced    []cache.DoneChecker
 	alongside []func(context.Context)
 
@@ -76,8 +79,19 @@ func New(name string, workers int, do Func) *Loop {
 	ready := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[string]{Name: name, Clock: queueClock{}, Queue: order})
 	delayed := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[string]{Name: name, Clock: queueClock{}, Queue: ready})
 	queue := workqueue.NewTypedRateLimitingQueueWithConfig(limiter, workqueue.TypedRateLimitingQueueConfig[string]{DelayingQueue: delayed})
-	return &Loop{Name: name, reconcile: do, workers: workers, queue: queue, order: order, wall: wallclock.System, sizes: map[string]int{}, delayed: map[string]bool{}}
+	l := &Loop{Name: name, reconcile: do, workers: workers, queue: queue, order: order, wall: wallclock.System, sizes: map[string]int{}, delayed: map[string]bool{}}
+	l.WakeBy(new(wake.Hub))
+	return l
 }
+
+// WakeBy sets the hub whose changes retry failed keys early. It must be called before Run.
+func (l *Loop) WakeBy(hub *wake.Hub) { l.waiter = hub.NewWaiter(l.queue.AddAfter) }
+
+// Waiting is the result of a Func that lacks an object, but wants no retry with backoff. Its text names the object, whose
+// next change queues the key again.
+type Waiting string
+
+func (w Waiting) Error() string { return string(w) }
 
 // SetNamespaceFunc sets how a key is mapped to its namespace, for loops whose keys are not namespace/name. It
 // must be called before any key is queued. namespaceOf runs under the queue's lock, so it must not queue keys
@@ -217,14 +231,20 @@ func (l *Loop) processNext(ctx context.Context) bool {
 	}
 	defer l.queue.Done(key)
 	defer l.trackDelay(key)()
+	began := l.waiter.Now()
 	switch err := contain.Run(l.Name, key, func() error { return l.reconcile(ctx, key) }); {
 	case err == nil:
 		l.queue.Forget(key)
+		l.waiter.Forget(key)
+	case errors.As(err, new(Waiting)):
+		l.queue.Forget(key)
+		l.waiter.Wait(key, began, wake.Failure{Namespace: l.order.namespaceOf(key), Text: err.Error()})
 	case apierrors.IsConflict(err): // a stale informer cache; not worth logging
 		l.queue.AddRateLimited(key)
 	case ctx.Err() == nil:
 		slog.Warn("Reconciling failed", "controller", l.Name, "key", key, "err", err)
 		l.queue.AddRateLimited(key)
+		l.waiter.Wait(key, began, wake.Failure{Namespace: l.order.namespaceOf(key), Text: err.Error()})
 	}
 	return true
 }

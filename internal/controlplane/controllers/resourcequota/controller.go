@@ -6,6 +6,7 @@ package resourcequota
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -241,7 +242,10 @@ func (c *controller) reconcile(ctx context.Context, q *v1.ResourceQuota) error {
 		after = resyncUncounted
 	}
 	c.loop.AddAfter(reconcile.KeyOf(q), after)
-	return errors.Join(failed, c.writeStatus(ctx, q, used))
+	if err := errors.Join(failed, c.writeStatus(ctx, q, used)); err != nil || complete {
+		return err
+	}
+	return reconcile.Waiting(fmt.Sprint(library.ResourceNames(q.Spec.Hard))) // count/NAME names a CRD
 }
 
 func (c *controller) writeStatus(ctx context.Context, q *v1.ResourceQuota, used v1.ResourceList) error {
