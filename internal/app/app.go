@@ -17,6 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/controlplane/controllers"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/sys/logging"
@@ -55,6 +56,12 @@ func run(ctx context.Context, c config.Config, hooks config.Hooks, role func(con
 	defer unlock()
 	if err := backup.Resume(c.Layout); err != nil {
 		return err
+	}
+	defer persist.Publish(c.Layout, c.Settings)()
+	if hooks.Locked != nil {
+		if err := hooks.Locked(); err != nil {
+			return err
+		}
 	}
 	s := &system{config: c, hooks: hooks, layout: c.Layout, log: slog.Default(), clusterFile: config.ClusterFile{Path: c.Layout.Cluster()}}
 	s.hooks.Progress = func(stage string) {

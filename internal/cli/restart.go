@@ -34,6 +34,9 @@ command after an upgrade or a change to one of those files.`,
 				return restartRootless(cmd.Context(), cmd.ErrOrStderr(), l)
 			}
 			layout.ResetUmask()
+			if err := checkRestart(cmd.Context(), l); err != nil {
+				return err
+			}
 			if err := prepareRuntime(cmd.Context(), cmd.ErrOrStderr(), config.Config{Layout: l}); err != nil {
 				return err
 			}

@@ -102,6 +102,7 @@ scheduler, controllers, node agent, container runtime and network.`,
 	)
 	root.AddCommand(newRootlessCommands()...)
 	rejectUnknownCommands(root)
+	rejectNegativeFlags(root)
 	addCompletions(root, selected)
 	root.SetUsageFunc(printUsage)
 	return root, selected

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"context"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
@@ -16,8 +18,12 @@ func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
 		Use:   "server",
 		Short: "Run the control plane and node in the foreground",
 		Long: `Run the control plane and a node in the foreground, for a service manager or a
-container. Readiness is reported with sd_notify. Pods keep running when it exits.`,
+container. Readiness is reported with sd_notify. Pods keep running when it exits.
+
+With --file, it does all that "proa up --file" does, and is ready once the local nodes
+and the images are. Otherwise it neither uses nor changes the saved settings.`,
 		Example: `  proa server
+  proa server -f /etc/proa/proa.yaml
   proa server --ephemeral --api-only`,
 		Annotations: declare(changes, needsOwner, createsByName),
 		Args:        cobra.NoArgs,
@@ -52,16 +58,35 @@ func runServer(cmd *cobra.Command, findCluster clusterFinder, run config.RunFunc
 		return err
 	}
 	defer release()
-	switch {
-	case r.Ephemeral:
-		return lifecycle.ServeEphemeral(ctx, progress, r.Config, parent, run)
-	case os.Geteuid() != 0:
+	isRootless := os.Geteuid() != 0 && !r.Ephemeral
+	if isRootless || r.Template.From != "" || !r.Ephemeral && template.IsCopy(r.Layout) {
 		if err := r.checkRereadable(); err != nil {
 			return err
 		}
-		return lifecycle.ExecRootless(progress, r.Config)
 	}
-	return lifecycle.Serve(ctx, progress, r.Config, run)
+	switch {
+	case isRootless:
+		return lifecycle.ExecRootless(progress, r.Config)
+	case r.Ephemeral:
+		return lifecycle.ServeEphemeral(ctx, progress, r.Config, parent, r.likeUp(progress, run))
+	case r.file != "":
+		if r.Config, _, err = r.withSaved(cmd); err != nil {
+			return err
+		}
+	case !r.Layout.HoldsCluster():
+		run = checked(run)
+	}
+	return lifecycle.Serve(ctx, progress, r.Config, r.likeUp(progress, run))
+}
+
+// checked validates the settings first, so that a mistake does not leave a new cluster behind.
+func checked(run config.RunFunc) config.RunFunc {
+	return func(ctx context.Context, c config.Config, hooks config.Hooks) error {
+		if err := checkStart(ctx, c); err != nil {
+			return err
+		}
+		return run(ctx, c, hooks)
+	}
 }
 
 // serverArguments returns the arguments for a background server with the settings of c.

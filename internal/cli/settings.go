@@ -1,56 +1,131 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config/httpproxy"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
+	"github.com/proa-project/proa/internal/sys/trust"
 )
 
 func newSettings(findCluster clusterFinder) *cobra.Command {
 	var format output
+	var showSecrets, schema bool
 	cmd := &cobra.Command{
 		Use:   "settings",
 		Short: "Show the saved settings of the cluster",
-		Long: `Show the settings that "proa up" keeps, in the format of proa.yaml. Credentials are
-hidden. To change a setting, pass its flag to "proa up"; to restore its default, use
+		Long: `Print a proa.yaml that recreates the cluster, with its nodes and registries. Comments
+name the files that it also needs. Credentials are left out, unless --show-secrets is set.
+
+To change a setting, pass its flag to "proa up"; to restore its default, use
 "proa up --reset=NAME".`,
 		Example: `  proa settings
-  proa settings --name dev > proa.yaml`,
+  proa settings --name dev > proa.yaml
+  proa settings --schema > proa.schema.json`,
 		Annotations: declare(reads, needsOwner),
 		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			out := cmd.OutOrStdout()
+			if schema {
+				text, err := settings.Schema()
+				return errors.Join(err, errorOf(out.Write(text)))
+			}
 			l, err := findCluster()
 			if err != nil {
 				return err
 			}
-			values, err := lifecycle.Settings(cmd.Context(), l)
-			if err != nil {
+			d, err := describeCluster(cmd.Context(), l, showSecrets)
+			switch {
+			case err != nil:
 				return err
+			case format == asJSON:
+				return writeJSON(out, map[string]any{"settings": d.values})
 			}
-			if !l.HoldsCluster() {
-				return fmt.Errorf("there is no cluster in %s", l.Data)
-			}
-			if name := datadir.NameOf(l.Data); name != "" && name != datadir.DefaultName {
-				values[nameFlag] = []string{name}
-			}
-			if format == asJSON {
-				return writeJSON(cmd.OutOrStdout(), map[string]any{"settings": values.Masked()})
-			}
-			err = values.Masked().WriteFile(cmd.OutOrStdout())
-			for _, path := range []string{l.Registries(), httpproxy.Path(l.Data)} { // print only paths: the files may contain credentials
-				if fspath.Exists(path) {
-					fmt.Fprintln(cmd.OutOrStdout(), "# See also", printable.Line(path))
-				}
-			}
-			return err
+			return d.write(out)
 		},
 	}
 	outputFlag(cmd, &format)
+	cmd.Flags().BoolVar(&showSecrets, "show-secrets", false, "include credentials")
+	cmd.Flags().BoolVar(&schema, "schema", false, "print the JSON Schema of proa.yaml instead, for editors")
 	return cmd
+}
+
+// clusterDescription is what it takes to recreate a cluster.
+type clusterDescription struct {
+	values settings.Values
+	files  []string // configuration in the data directory that the values do not fully express
+}
+
+func describeCluster(ctx context.Context, l layout.Layout, showSecrets bool) (d clusterDescription, err error) {
+	if d.values, err = lifecycle.Describe(ctx, l); err != nil {
+		return d, err
+	}
+	if !l.HoldsCluster() {
+		return d, fmt.Errorf("there is no cluster in %s", l.Data)
+	}
+	if !showSecrets {
+		d.values = d.values.Masked()
+	}
+	if name := datadir.NameOf(l.Data); name != "" && name != datadir.DefaultName {
+		d.values[nameFlag] = []string{name}
+	}
+	if nodes := host.LocalNodes(l); len(nodes) > 0 {
+		d.values["nodes"] = []string{strconv.Itoa(1 + len(nodes))}
+	}
+	d.addRegistries(l, showSecrets)
+	d.addProxy(httpproxy.Path(l.Data))
+	d.files = append(d.files, l.Kubelet(), l.Runtimes(), l.CredentialProviders(), l.Authentication(), l.Encryption(), l.AuditPolicy())
+	d.files = slices.DeleteFunc(d.files, func(path string) bool { return !fspath.Exists(path) })
+	return d, nil
+}
+
+func (d *clusterDescription) addRegistries(l layout.Layout, showSecrets bool) {
+	content, _ := trust.ReadFile(l.Registries()) // an unreadable file is only named
+	all := settings.RegistriesIn(l.Data, content)
+	shown := all
+	if !showSecrets {
+		shown = all.WithoutCredentials()
+	}
+	if shown != "" {
+		d.values[settings.RegistriesKey] = []string{string(shown)}
+	}
+	if shown == "" || shown != all {
+		d.files = append(d.files, l.Registries())
+	}
+}
+
+// addProxy adds the proxy if the keys can express it: they take one URL, without a password.
+func (d *clusterDescription) addProxy(path string) {
+	proxy, err := httpproxy.Load(path, httpproxy.Settings{})
+	if err != nil || proxy.HTTP != proxy.HTTPS || strings.Contains(proxy.HTTP, "@") {
+		d.files = append(d.files, path)
+		return
+	}
+	for name, value := range map[string]string{httpProxyFlag: proxy.HTTP, noProxyFlag: proxy.NoProxy} {
+		if proxy.Enabled() && value != "" {
+			d.values[name] = []string{value}
+		}
+	}
+}
+
+func (d clusterDescription) write(w io.Writer) error {
+	err := d.values.WriteFile(w)
+	for _, path := range d.files {
+		fmt.Fprintln(w, "# See also", printable.Line(path))
+	}
+	return err
 }

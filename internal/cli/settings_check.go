@@ -4,17 +4,27 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/controllers"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/kube/bom"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/nodeconfig"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/trust"
 )
 
 // checkValues runs the checks of single settings that need a component's code. It sees the flags, and then each key of
@@ -30,6 +40,7 @@ func checkValues(values settings.Values) error {
 		addons.CheckNames(s.Addons),
 		errorOf(podnet.RangesOf(s.ClusterCIDRs, nil)),
 		errorOf(controllers.Select(s.Controllers, nil)),
+		checkEtcdServers(s.Etcd.Endpoints),
 		checkArchives(s.Images),
 		checkRegistries(s.Registries),
 	)
@@ -43,6 +54,7 @@ func checkStart(ctx context.Context, c config.Config) error {
 	}
 	return errors.Join(
 		checkNode(c),
+		checkControlPlane(ctx, c),
 	)
 }
 
@@ -57,20 +69,100 @@ func checkArchives(sources []string) (err error) {
 	return err
 }
 
-func checkRegistries(r settings.Registries) error {
-	if text := r.File(); text != nil {
-		return images.CheckRegistries(text)
+func checkEtcdServers(endpoints []string) error {
+	for _, endpoint := range endpoints {
+		if scheme, rest, isURL := strings.Cut(endpoint, "://"); isURL && (rest == "" || !slices.Contains([]string{"http", "https", "unix", "unixs"}, scheme)) {
+			return fmt.Errorf("--etcd-servers %q: want a URL such as https://192.0.2.1:2379", endpoint)
+		}
 	}
 	return nil
 }
 
-func checkNode(c config.Config) error {
-	if c.APIOnly {
+func checkRegistries(r settings.Registries) error {
+	text := r.File()
+	if text == nil {
 		return nil
 	}
+	var missing error
+	_, err := settings.Values{settings.RegistriesKey: {string(r)}}.MapPaths(func(_, path string) (string, error) {
+		missing = errors.Join(missing, errorOf(os.Stat(path)))
+		return path, nil
+	})
+	return errors.Join(err, missing, images.CheckRegistries(text))
+}
+
+func checkNode(c config.Config) error {
+	if c.APIOnly {
+		return checkWithoutRuntime(c)
+	}
 	log := slog.New(slog.DiscardHandler)
+	node, err := nodeconfig.Load(c.Node, c.Layout, log)
+	if err != nil {
+		return cmp.Or(explainClusterFile(c.Node.File), err)
+	}
+	cluster := config.PeekCluster(c.Layout)
+	runtime := config.RuntimeSocket(c.CRISocket, node.RuntimeSocket, cluster.Runtime)
+	if runtime == "" || cluster.Template != "" {
+		err = cmp.Or(errorOf(config.RuntimeHandlers(c.Layout.Runtimes())), errorOf(config.LibcontainerOnly(c.Layout.Runtimes())))
+	} else {
+		err = checkWithoutRuntime(c)
+	}
+	return errors.Join(err, errorOf(config.ResolveCNI(c.CNI, cluster.CNI, runtime)), errorOf(nodeconfig.CredentialProviders(c.Node, c.Layout, log)))
+}
+
+func checkWithoutRuntime(c config.Config) error {
+	switch {
+	case c.Registry.Enabled:
+		return errors.New("--registry needs a node with the built-in container runtime")
+	case len(c.Images) > 0:
+		return errors.New("--images needs a node with the built-in container runtime")
+	}
+	return nil
+}
+
+// explainClusterFile returns an error if --config names the file of a whole cluster, as it does in kind and k3d.
+func explainClusterFile(path string) error {
+	data, _ := trust.ReadFile(path) // the caller reports an unreadable file
+	data, _ = bom.ToUTF8(data)
+	switch text := string(data); {
+	case strings.Contains(text, "KubeletConfiguration") && !strings.Contains(text, "kind.x-k8s.io/"):
+	case strings.Contains(text, "proa.dev/v1"):
+		return fmt.Errorf("--config takes a KubeletConfiguration, but %s is a proa.yaml: pass it with -f", path)
+	case strings.Contains(text, "kind.x-k8s.io/") || strings.Contains(text, "k3d.io/"):
+		return fmt.Errorf("--config takes a KubeletConfiguration, but %s describes a cluster of kind or k3d: write a proa.yaml, and pass it with -f", path)
+	}
+	return nil
+}
+
+func checkControlPlane(ctx context.Context, c config.Config) error {
+	if config.APIPortOf(c) == 0 { // the control plane is remote
+		return nil
+	}
+	encryption, err := c.EncryptionFile()
+	if !c.Layout.HoldsCluster() && c.Template.From == "" {
+		err = errors.Join(err, errorOf(podnet.RangesOf(c.ClusterCIDRs, c.ServiceCIDRs)))
+	}
 	return errors.Join(
-		errorOf(nodeconfig.Load(c.Node, c.Layout, log)),
-		errorOf(nodeconfig.CredentialProviders(c.Node, c.Layout, log)),
+		err,
+		apiserver.CheckEncryptionFile(ctx, encryption),
+		apiserver.CheckAuthenticationFile(config.FileOrDefault(c.Authentication, c.Layout.Authentication())),
+		apiserver.Audit{PolicyFile: config.FileOrDefault(c.Audit.PolicyFile, c.Layout.AuditPolicy()), LogFile: c.Audit.LogFile, WebhookFile: c.Audit.WebhookFile}.Check(),
+		errorOf(etcdmember.External(c.Etcd)),
 	)
+}
+
+// checkRestart returns an error if the running server would not start again, as after a mistake in one of its files.
+func checkRestart(ctx context.Context, l layout.Layout) error {
+	if host.Owner(l) == 0 {
+		return nil
+	}
+	values, _ := lifecycle.Settings(ctx, l) // a restart does not need the saved settings
+	s, err := settings.Resolve(values.Only(settings.Saved.Has))
+	if err == nil {
+		err = checkStart(ctx, config.Config{Settings: s, Layout: l})
+	}
+	if err != nil {
+		return fmt.Errorf("the server was left running, because it would fail to start again: %w", err)
+	}
+	return nil
 }

@@ -108,11 +108,11 @@ func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {
 	return settings.Read(path, f)
 }
 
-// checkRereadable returns an error if --file is standard input or a pipe. A rootless start re-executes the command,
-// which reads the file a second time.
+// checkRereadable returns an error if --file is standard input or a pipe. Entering a cluster's namespaces re-executes
+// the command, which reads the file a second time.
 func (r request) checkRereadable() error {
 	if info, err := os.Stat(r.file); r.file == "-" || err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("--%s: a rootless cluster needs a regular file, not standard input or a pipe", fileFlag)
+		return fmt.Errorf("--%s: a rootless or copied cluster needs a regular file, not standard input or a pipe", fileFlag)
 	}
 	return nil
 }

@@ -65,7 +65,8 @@ func TestAnInvalidFileIsRejectedBeforeTheClusterIsSelected(t *testing.T) {
 	for _, line := range []string{
 		"max-pods: -1", "api-port: 70000", "addons: nginx", "pod-mtu: 5", "node-labels: [a]", "node-name: A_b", "eviction-hard: [disk<1]",
 		"images: [missing.tar]", "images: [UPPER]", "manifest-url-header: s3cret", "registries: {a.test: {pasword: s3cret}}", "file: other.yaml",
-		"controllers: [jobs]", "snapshot-interval: -1h", "token: s3cret",
+		"controllers: [jobs]", "snapshot-interval: -1h", "token: s3cret", "manifest-url: ftp://me:s3cret@a.test", "etcd-servers: htp://a.test",
+		"registries: {a.test: {caFile: missing.pem}}",
 	} {
 		cmd := newUp(func() (layout.Layout, error) { return layout.Layout{}, os.ErrInvalid })
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true

@@ -9,6 +9,8 @@ import (
 type Hooks struct {
 	// Listener is the API server's listener. If it is nil, the server listens on the API port.
 	Listener net.Listener
+	// Locked, if set, is called once the process holds the cluster's lock, before it reads any configuration file.
+	Locked func() error
 	// Progress is called with a short description of each stage of the start.
 	Progress func(stage string)
 	// Ready is called once, when the node is Ready.

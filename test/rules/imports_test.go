@@ -170,6 +170,8 @@ var unlinked = []struct{ binary, prefix, why string }{
 	{"cmd/proa", "k8s.io/kubernetes", "proa is independent of upstream's components"},
 	{"cmd/proa", "github.com/opencontainers/runc", "libcontainer's init must re-execute the small keeper, never proa"},
 	{"pkg/proatest", "github.com/proa-project/proa/internal", "tests of others get a small package that starts proa"},
+	{"internal/config/settings", "k8s.io/client-go", "the client for macOS and Windows reads the table of settings"},
+	{"internal/config/settings", "golang.org/x/sys/unix", "the client for macOS and Windows reads the table of settings"},
 	{"cmd/proa-keeper", "k8s.io/", "the keeper is one small process a node"},
 	{"cmd/proa-keeper", "google.golang.org/grpc", "the keeper is one small process a node"},
 	{"cmd/proa-keeper", "github.com/containerd/containerd", "images are proa's business, so that the keeper needs no upgrades"},

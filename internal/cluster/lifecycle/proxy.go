@@ -9,9 +9,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// saveProxy saves this process's proxy environment variables in proxy.yaml, and prints any change. An unset variable
+// SaveProxy saves this process's proxy environment variables in proxy.yaml, and prints any change. An unset variable
 // keeps its saved value, because sudo may have removed it from the environment.
-func saveProxy(w io.Writer, l layout.Layout, running bool) error {
+func SaveProxy(w io.Writer, l layout.Layout, running bool) error {
 	path := httpproxy.Path(l.Data)
 	exists := fspath.Exists(path)
 	if !exists && !httpproxy.InEnvironment() {

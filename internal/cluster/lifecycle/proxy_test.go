@@ -32,7 +32,7 @@ func TestTheProxyIsSavedUntilAnotherIsGiven(t *testing.T) {
 			t.Setenv(name, value)
 		}
 		var out strings.Builder
-		err := saveProxy(&out, l, true)
+		err := SaveProxy(&out, l, true)
 		if (err != nil) != step.rejected || !strings.Contains(out.String(), step.printed) || step.printed == "" && out.Len() > 0 {
 			t.Errorf("%v: printed %q, %v", step.env, out.String(), err)
 		}

@@ -95,7 +95,7 @@ func findServer(l layout.Layout) (serverProcess, error) {
 	if !isServer(args) {
 		return serverProcess{}, NotRunning(l)
 	}
-	if slices.ContainsFunc(args, isEphemeralFlag) {
+	if published, _ := persist.Load(persist.RunningPath(l)); published.Has("ephemeral") || slices.ContainsFunc(args, isEphemeralFlag) {
 		return serverProcess{}, fmt.Errorf("the cluster in %s is ephemeral, so stopping its server would delete it: create a new one instead", l.Data)
 	}
 	env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -122,4 +123,20 @@ func findManaged(ctx context.Context, l layout.Layout) (running *managedServer, 
 		return nil, false
 	}
 	return &managedServer{p, command, inUnit}, true
+}
+
+// Describe is like Settings, but also covers a server that the user runs, whose settings `proa up` cannot change.
+func Describe(ctx context.Context, l layout.Layout) (settings.Values, error) {
+	if _, managed := findManaged(ctx, l); managed {
+		return Settings(ctx, l)
+	}
+	path := persist.Path(l)
+	if host.Owner(l) != 0 {
+		path = persist.RunningPath(l)
+	}
+	values, err := persist.Load(path)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, process.ErrNotRoot
+	}
+	return values.Only(settings.Saved.Has).With(recordedSettings(l)), err
 }

@@ -76,7 +76,7 @@ func launch(ctx context.Context, progress io.Writer, c config.Config, args, env 
 	if err := checkHost(progress, c); err != nil {
 		return err
 	}
-	if err := saveProxy(progress, c.Layout, false); err != nil {
+	if err := SaveProxy(progress, c.Layout, false); err != nil {
 		return err
 	}
 	args, err := persist.HideSecrets(c.Layout, args)
@@ -96,7 +96,7 @@ func startOnce(ctx context.Context, progress io.Writer, c config.Config, args, e
 	case errors.Is(err, control.ErrNotRunning):
 		err = launch(ctx, progress, c, args, env)
 	case err == nil:
-		err = saveProxy(progress, c.Layout, true)
+		err = SaveProxy(progress, c.Layout, true)
 	}
 	if err != nil {
 		return control.Status{}, err

@@ -33,7 +33,7 @@ func ReplaceRegistries(l layout.Layout, text []byte) (previous []byte, err error
 	usersOwn := len(previous) > 0 && !bytes.HasPrefix(previous, []byte(registriesHeader)) ||
 		err == nil && !l.Used() || l.Predates(l.Registries())
 	switch {
-	case usersOwn && (text == nil || bytes.Equal(text, previous)):
+	case usersOwn && (text == nil || describes(l, text, previous)):
 		return nil, nil
 	case usersOwn:
 		return nil, fmt.Errorf("the key %s would replace %s, which proa did not write: remove the key or the file", settings.RegistriesKey, l.Registries())
@@ -47,4 +47,10 @@ func ReplaceRegistries(l layout.Layout, text []byte) (previous []byte, err error
 		return nil, err
 	}
 	return previous, writeIfChanged(l.Registries(), text)
+}
+
+// describes reports whether text is what `proa settings` prints for the user's registries.yaml.
+func describes(l layout.Layout, text, usersFile []byte) bool {
+	wanted, has := settings.RegistriesIn(l.Data, text), settings.RegistriesIn(l.Data, usersFile)
+	return wanted != "" && (wanted == has || wanted == has.WithoutCredentials())
 }

@@ -28,4 +28,10 @@ func TestRegistriesNeverReplaceTheUsersFile(t *testing.T) {
 	}
 	expect(text, false, "mirrors: {}")
 	expect(nil, true, "mirrors: {}")
+	const same = "registries:\n  example.test:\n    password: 0123 # mine\n"
+	if err := os.WriteFile(l.Registries(), []byte(same), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(text, true, same)
+	expect(RegistriesFile("{example.test: {}}"), true, same)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -17,6 +18,19 @@ func Path(l layout.Layout) string { return filepath.Join(l.Data, "settings.json"
 
 // SecretsPath returns the file from which a background server reads its secret settings.
 func SecretsPath(l layout.Layout) string { return filepath.Join(l.Node(), "secret-flags.json") }
+
+// RunningPath returns the file in which a server publishes its settings while it runs.
+func RunningPath(l layout.Layout) string { return filepath.Join(l.Run, "settings.json") }
+
+// Publish writes the file at RunningPath, and returns a function that removes it. The caller must hold the cluster's
+// lock. A failure is only logged, because the server does not need the file.
+func Publish(l layout.Layout, s settings.Settings) (remove func()) {
+	values := s.Values().Only(func(name string) bool { return settings.Saved.Has(name) || name == "ephemeral" })
+	if err := Save(RunningPath(l), values); err != nil {
+		slog.Warn("Failed to publish the server's settings", "err", err)
+	}
+	return func() { _ = os.Remove(RunningPath(l)) }
+}
 
 // Load reads a file that Save has written. It returns nil if there is none.
 func Load(path string) (v settings.Values, err error) {

@@ -8,3 +8,5 @@
 // The package builds on every platform and imports no component, because the client for macOS and Windows uses it.
 // Checks that need a component or read a file are in cli/settings_check.go. Package persist stores Values.
 package settings
+
+//go:generate go test -count=1 -run TestReferenceIsUpToDate -update

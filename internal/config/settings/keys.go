@@ -14,9 +14,9 @@ import (
 // Values returns the file's settings, with absolute paths. An unknown key is an error. If check is not nil, it
 // validates each setting further, so that its error has a line number.
 func (f *File) Values(check func(one Values) error) (Values, error) {
-	values := Values{}
+	values, known := Values{}, byName(All())
 	for _, e := range f.settings {
-		s, _ := Lookup(e.key.Value)
+		s := known[e.key.Value]
 		if !s.IsKey() {
 			return nil, f.wrap(errorAt(e.key.Line, "unknown key %.60q: %s", e.key.Value, Suggest(e.key.Value)))
 		}

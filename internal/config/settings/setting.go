@@ -3,6 +3,7 @@ package settings
 import (
 	"cmp"
 	"slices"
+	"sync"
 )
 
 // Setting is an entry of the table. With only a name, a value and a help text, it is a flag of `proa up` and
@@ -71,26 +72,31 @@ const (
 // All returns the table.
 func All() []Setting { return table(new(Settings)) }
 
+// declared indexes the table. Its entries share one Settings, so they must not be used to parse values.
+var declared = sync.OnceValue(func() map[string]Setting { return byName(All()) })
+
+func byName(all []Setting) map[string]Setting {
+	index := map[string]Setting{}
+	for _, s := range all {
+		index[s.Name] = s
+	}
+	return index
+}
+
 // Lookup returns the named setting.
 func Lookup(name string) (Setting, bool) {
-	for _, s := range All() {
-		if s.Name == name {
-			return s, true
-		}
-	}
-	return Setting{}, false
+	s, ok := declared()[name]
+	return s, ok
 }
 
 // Has reports whether the named setting has the trait.
 func (t Traits) Has(name string) bool {
-	s, _ := Lookup(name)
-	return s.Traits&t != 0
+	return declared()[name].Traits&t != 0
 }
 
 // Has reports whether the named setting is stored in this way. An unknown one, which a later release wrote, is Saved.
 func (st Storage) Has(name string) bool {
-	s, _ := Lookup(name)
-	return s.Storage == st
+	return declared()[name].Storage == st
 }
 
 // IsKey reports whether proa.yaml can have the setting.

@@ -91,7 +91,7 @@ func (s *Settings) static(c *kubelet.KubeletConfiguration) (errs field.ErrorList
 		errs = append(errs, field.Invalid(field.NewPath("staticPodPath"), c.StaticPodPath, "must be an absolute path"))
 	}
 	if u, err := url.Parse(c.StaticPodURL); c.StaticPodURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		errs = append(errs, field.Invalid(field.NewPath("staticPodURL"), c.StaticPodURL, "must be a http or https URL"))
+		errs = append(errs, field.Invalid(field.NewPath("staticPodURL"), field.OmitValueType{}, "must be a http or https URL")) // it may contain a password
 	}
 	errs = append(errs, notNegative("fileCheckFrequency", c.FileCheckFrequency)...)
 	return append(errs, notNegative("httpCheckFrequency", c.HTTPCheckFrequency)...)

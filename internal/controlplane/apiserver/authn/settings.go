@@ -89,6 +89,18 @@ func LoadSettings(ctx context.Context, c SettingsConfig) (_ *Settings, err error
 	return s, nil
 }
 
+// CheckSettings reads and validates the file, without contacting its issuers.
+func CheckSettings(c SettingsConfig) error {
+	data, err := trust.ReadFile(c.Path)
+	if err == nil {
+		_, err = (&Settings{config: c}).parse(data)
+	}
+	if err != nil {
+		return fmt.Errorf("authentication configuration %s: %w", c.Path, err)
+	}
+	return nil
+}
+
 // AuthenticateToken verifies a JWT from one of the configured issuers. For any other token it returns false and no
 // error.
 func (s *Settings) AuthenticateToken(ctx context.Context, token string) (*authenticator.Response, bool, error) {

@@ -78,6 +78,11 @@ func etcdConfig(cfg Config, saved config.Cluster) (etcd.Config, error) {
 		peers, err := etcdPeers(cfg.Layout, saved)
 		return etcd.Config{Dir: cfg.Layout.Etcd(), MustExist: saved.RanBefore(cfg.Layout), NoFsync: cfg.NoFsync, Name: saved.Node, Peers: peers}, err
 	}
+	return External(*external)
+}
+
+// External returns the configuration of an external etcd, with its TLS files loaded.
+func External(external config.Etcd) (etcd.Config, error) {
 	c := etcd.Config{Endpoints: external.Endpoints}
 	if external.CAFile == "" && external.CertFile == "" && external.KeyFile == "" {
 		return c, nil
