@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // Explanation is what a node agent knows about a pod: current actions, what it waits for,
@@ -24,14 +26,16 @@ type Explanation struct {
 
 // InFlight is an action that is being carried out.
 type InFlight struct {
-	Kind      string    `json:"kind"`
-	Container string    `json:"container,omitempty"`
-	Why       string    `json:"why"`
-	Since     time.Time `json:"since"`
+	Kind      string         `json:"kind"`
+	Container string         `json:"container,omitempty"`
+	Why       string         `json:"why"`
+	Reason    podwait.Reason `json:"reason,omitempty"`
+	Since     time.Time      `json:"since"`
 }
 
 // Wait is a condition that the pod waits for.
 type Wait struct {
+	podwait.Cause
 	Subject string    `json:"subject,omitempty"`
 	For     string    `json:"for"`
 	Since   time.Time `json:"since,omitzero"`
@@ -52,11 +56,12 @@ type Probe struct {
 
 // Entry records one decision that the node agent made about a pod, and the reason for it.
 type Entry struct {
-	At      time.Time `json:"at"`
-	Phase   string    `json:"phase"`
-	Subject string    `json:"subject,omitempty"`
-	What    string    `json:"what"`
-	Why     string    `json:"why"`
+	At      time.Time      `json:"at"`
+	Phase   string         `json:"phase"`
+	Subject string         `json:"subject,omitempty"`
+	What    string         `json:"what"`
+	Why     string         `json:"why"`
+	Reason  podwait.Reason `json:"reason,omitempty"`
 }
 
 // Span is a period that the pod or one of its containers spent in a state.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/diagnose/explain"
 	podspec "github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // Pod diagnoses one pod. It returns the problems of the pod's node and claims first, followed by the problems of the
@@ -160,9 +160,8 @@ func pulls(report explain.Report) (found []finding) {
 			continue
 		}
 		f := finding{Subject: a.Container, Reason: "Pulling", Severity: explain.Progress, What: "is pulling its image", Because: a.Why, Since: a.Since}
-		// A message that contains "; try " means that an earlier pull failed. Warn without waiting for this attempt,
-		// because a pull from an unreachable registry takes a long time to fail.
-		if strings.Contains(a.Why, "; try ") {
+		// Warn without waiting for this attempt, because a pull from an unreachable registry takes a long time to fail.
+		if a.Reason == podwait.PullFailed {
 			f.Severity, f.What = explain.Warning, "is retrying a failed pull"
 		}
 		found = append(found, f)

@@ -16,6 +16,9 @@ var knownReasons = []struct {
 }{
 	{regexp.MustCompile(`(configmap|secret|persistentvolumeclaim|serviceaccount)s? "([^"]+)" not found`), `create the $1 $2 in the pod's namespace; the pod then starts automatically`},
 	{regexp.MustCompile(`couldn't find key (\S+) in (ConfigMap|Secret) (\S+)`), `add the key $1 to the $2 $3, or correct the key in the pod's spec`},
+	{regexp.MustCompile(`runAsUser breaks non-root policy`), `runAsUser 0 contradicts runAsNonRoot: choose another user`},
+	{regexp.MustCompile(`driver name (\S+) not found in the list of registered CSI`), `install the CSI driver $1 on the node, or correct the volume's driver`},
+	{regexp.MustCompile(`^(OutOf\w+|NodeAffinity|NodePorts):`), `the node rejected the pod: if spec.nodeName bypassed the scheduler, use a nodeSelector instead`},
 	{regexp.MustCompile(`runAsNonRoot`), `set runAsUser to a non-root user, or use an image that runs as one`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*untolerated taint`), `add a toleration for the taint to the pod, or add a node without the taint`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*Insufficient (\S+?)[,.]( |$)`), `lower the pod's $1 request, or delete other pods; kubectl describe node lists their requests`},
@@ -40,7 +43,7 @@ var knownReasons = []struct {
 	{regexp.MustCompile(`unable to start container process:.*exec[: ].*(not found in \$PATH|no such file or directory)`), `the command does not exist in the image: fix the container's command, or use another image`},
 	{regexp.MustCompile(`unable to start container process:.*exec[: ].*permission denied`), `the container's user may not execute the command: fix its file mode in the image, or change runAsUser`},
 	{regexp.MustCompile(`OOMKilled`), `raise its memory limit`},
-	{regexp.MustCompile(`DeadlineExceeded`), `the pod exceeded activeDeadlineSeconds: recreate it with a higher value`},
+	{regexp.MustCompile(`^DeadlineExceeded`), `the pod exceeded activeDeadlineSeconds: recreate it with a higher value`},
 	{regexp.MustCompile(`^Evicted: .*(low on resource: (ephemeral-storage|inodes)|had condition: \[DiskPressure)`), freeDiskSpace},
 	{regexp.MustCompile(`^Evicted: .*low on resource`), `the node ran low on this resource: set resource requests so that the pod is not evicted first`},
 }

@@ -3,12 +3,12 @@ package explain
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // WantedLogs returns the containers whose logs would help a diagnosis. The map value is true if the log of the previous
@@ -47,10 +47,6 @@ func lastExit(s v1.ContainerStatus) *v1.ContainerStateTerminated {
 	return cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
 }
 
-func describeExit(t *v1.ContainerStateTerminated) string {
-	return strings.TrimPrefix(fmt.Sprintf("%s, exit code %d", informativeReason(t.Reason), t.ExitCode), ", ")
-}
-
 // stopCodes are exit codes that may result from a node shutdown or reboot rather than a crash.
 var stopCodes = []int32{0, 137, 143, 255}
 
@@ -65,7 +61,7 @@ func (a *Report) restarts() (out []Finding) {
 			continue
 		}
 		f := Finding{Subject: s.Name, Reason: Crash, Because: joinReason(informativeReason(exit.Reason), exit.Message), Since: exit.FinishedAt.Time}
-		failed := !slices.Contains(stopCodes, exit.ExitCode) || exit.Reason == "OOMKilled" || a.killDecision(s.Name, exit) != ""
+		failed := !slices.Contains(stopCodes, exit.ExitCode) || exit.Reason == OOMKilled || a.killDecision(s.Name, exit).Reason != ""
 		switch {
 		case s.State.Terminated != nil && exit.ExitCode != 0:
 			f.What = fmt.Sprintf("terminated with exit code %d", exit.ExitCode)
@@ -79,25 +75,26 @@ func (a *Report) restarts() (out []Finding) {
 	return out
 }
 
-// killDecision returns the probe or hook failure for which the node stopped a container, or "" if there was none.
-func (a *Report) killDecision(container string, exit *v1.ContainerStateTerminated) string {
+var killReasons = []podwait.Reason{podwait.LivenessFailed, podwait.StartupFailed, podwait.PostStartFailed}
+
+// killDecision returns the probe or hook failure for which the node is stopping a container or caused its exit, if any.
+func (a *Report) killDecision(container string, exit *v1.ContainerStateTerminated) podwait.Cause {
+	for _, w := range a.waits() {
+		if w.Subject == container && slices.Contains(killReasons, w.Reason) {
+			return w.Cause
+		}
+	}
 	if a.Explanation == nil || exit == nil {
-		return ""
+		return podwait.Cause{}
 	}
 	for _, e := range slices.Backward(a.Explanation.Log) {
 		during := e.At.After(exit.StartedAt.Time) && e.At.Before(exit.FinishedAt.Add(time.Second)) // status times are truncated to seconds
-		switch {
-		case !during || e.Subject != container:
-		case e.What == "postStart hook failed":
-			return e.What + ": " + e.Why
-		case probeKill.MatchString(e.Why):
-			return e.Why
+		if during && e.Subject == container && slices.Contains(killReasons, e.Reason) {
+			return podwait.Cause{Reason: e.Reason, Message: e.Why}
 		}
 	}
-	return ""
+	return podwait.Cause{}
 }
-
-var probeKill = regexp.MustCompile(`^(liveness|startup) probe failed`)
 
 // explainExit refines a crash finding when the real cause is a failed probe or hook, an OOM kill or a common mistake.
 func (a *Report) explainExit(f *Finding) {
@@ -105,28 +102,33 @@ func (a *Report) explainExit(f *Finding) {
 	if c == nil {
 		return
 	}
-	decision := a.killDecision(c.Name, exit)
-	// The container failed a probe but has not exited yet, so take the reason for the kill from the finding.
-	if f.Reason == ProbeKill {
-		decision = f.Because
-	}
-	switch {
-	case strings.HasPrefix(decision, "postStart"):
-		f.Reason, f.Because, f.Remedy = "HookFailed", decision, "the node stops a container whose postStart hook fails: fix or remove the hook"
-	case strings.HasPrefix(decision, "liveness") && c.LivenessProbe != nil:
-		f.Reason, f.Because = ProbeKill, "the node stopped it because its "+decision
-		f.Remedy = probeRequirement(c.LivenessProbe, "Liveness") + "; if it only starts slowly, give it time with a startupProbe"
-		a.checkProbePort(f, c, c.LivenessProbe)
-	case strings.HasPrefix(decision, "startup") && c.StartupProbe != nil:
-		f.Reason, f.Because = ProbeKill, "the node stopped it because its "+decision
-		f.Remedy = probeRequirement(c.StartupProbe, "Startup") + "; if it only starts slowly, raise the probe's failureThreshold"
-		a.checkProbePort(f, c, c.StartupProbe)
-	case exit == nil:
-	case exit.Reason == "OOMKilled":
-		f.Reason, f.Remedy = exit.Reason, "it has no memory limit of its own, so the pod or the node ran out of memory: make it use less, or provide more"
-		if limit := c.Resources.Limits.Memory(); !limit.IsZero() {
-			f.Remedy = fmt.Sprintf("it ran out of memory: its limit is %s; raise the limit, or make it use less", limit)
+	switch kill := a.killDecision(c.Name, exit); {
+	case kill.Reason == podwait.PostStartFailed:
+		f.Reason, f.What, f.Because = "HookFailed", "was stopped because its postStart hook failed", kill.Message
+		f.Remedy = "fix or remove the hook"
+	case kill.Reason == podwait.LivenessFailed && c.LivenessProbe != nil:
+		f.Reason, f.What, f.Because = ProbeKill, "fails its liveness probe", "the node stopped it because its "+kill.Message
+		f.Remedy = probeRequirement(c.LivenessProbe, "Liveness")
+		if !a.explainProbe(f, c, c.LivenessProbe) && c.StartupProbe == nil {
+			f.Remedy += "; if it only starts slowly, give it time with a startupProbe"
 		}
+	case kill.Reason == podwait.StartupFailed && c.StartupProbe != nil:
+		f.Reason, f.What, f.Because = ProbeKill, "fails its startup probe", "the node stopped it because its "+kill.Message
+		f.Remedy = probeRequirement(c.StartupProbe, "Startup")
+		if !a.explainProbe(f, c, c.StartupProbe) {
+			f.Remedy += "; if it only starts slowly, raise the probe's failureThreshold"
+		}
+	case exit == nil:
+	case exit.Reason == OOMKilled:
+		f.Reason, f.What = OOMKilled, "ran out of memory and "+f.What
+		f.Remedy = "it has no memory limit of its own, so the pod or the node ran out of memory: make it use less, or provide more"
+		if limit := c.Resources.Limits.Memory(); !limit.IsZero() {
+			f.Remedy = fmt.Sprintf("its limit is %s; raise the limit, or make it use less", limit) + memoryVolumes(a.Pod, c)
+		}
+	case exit.Reason == "StartError" && f.Severity == Error:
+		f.What, f.Remedy = "cannot run its command", cmp.Or(startMistake(a.Pod, c, exit.Message), f.Remedy)
+	case exit.ExitCode == 0 && f.Severity == Error && splitScript(c) != "":
+		f.Remedy = splitScript(c)
 	case exit.ExitCode == 0 && f.Severity == Error:
 		f.Remedy = cmp.Or(a.mistake(c, exit), f.Remedy, "the restart policy also restarts a container that succeeds") + "; for a task that is meant to finish, use a Job"
 	case f.Severity == Error:
@@ -148,4 +150,14 @@ func (a *Report) addLog(f *Finding) {
 			f.Remedy += " --previous"
 		}
 	}
+}
+
+// memoryVolumes returns a remark on a mounted volume whose files count as the container's memory, or "".
+func memoryVolumes(p *v1.Pod, c *v1.Container) string {
+	for _, m := range c.VolumeMounts {
+		if v, _ := volumeAt(p, c, m.MountPath); v != nil && v.EmptyDir != nil && v.EmptyDir.Medium == v1.StorageMediumMemory {
+			return "; files in volume " + v.Name + " count as its memory"
+		}
+	}
+	return ""
 }

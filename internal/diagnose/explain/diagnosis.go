@@ -46,7 +46,7 @@ func (d *Diagnosis) Write(w io.Writer, s Style, now time.Time, limit int) {
 			fmt.Fprintln(w, s.paint(bold, headings[section]))
 		}
 		f.write(w, s, now, d.Namespace)
-		for _, line := range effectLines(f.Affects, cmp.Or(f.Object.Namespace, d.Namespace), limit) {
+		for _, line := range effectLines(d.withoutReplicaSets(f.Affects), cmp.Or(f.Object.Namespace, d.Namespace), limit) {
 			fmt.Fprintln(w, "    "+s.paint(dim, printable.Line(line)))
 		}
 	}
@@ -66,7 +66,7 @@ func (d *Diagnosis) headline() string {
 	if d.Resource != "" {
 		scope = "with " + d.Resource + " " + scope
 	}
-	problems := slices.DeleteFunc(slices.Clone(d.Findings), func(f Finding) bool { return f.Severity != Error && f.Severity != Warning })
+	problems := slices.DeleteFunc(slices.Clone(d.Findings), func(f Finding) bool { return !f.IsProblem() })
 	switch {
 	case len(problems) > 0:
 		return Count(len(problems), "problem") + " " + scope
@@ -74,6 +74,18 @@ func (d *Diagnosis) headline() string {
 		return "No problems found " + scope + ", but not everything could be checked."
 	}
 	return "No problems found " + scope + "."
+}
+
+// withoutReplicaSets drops the ReplicaSets whose Deployment is shown, because they only repeat its state.
+func (d *Diagnosis) withoutReplicaSets(effects []Effect) []Effect {
+	shown := map[Ref]bool{d.Object: true}
+	for _, e := range effects {
+		shown[e.Object] = true
+	}
+	return slices.DeleteFunc(slices.Clone(effects), func(e Effect) bool {
+		r := e.Object
+		return r.Kind == "ReplicaSet" && shown[Ref{r.Group, "Deployment", r.Namespace, r.Name[:max(strings.LastIndex(r.Name, "-"), 0)]}]
+	})
 }
 
 // effectLines lists affected objects. If there are too many, pods are omitted first.

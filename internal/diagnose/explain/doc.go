@@ -5,7 +5,8 @@
 //	pod.go       why the pod is not running and ready
 //	waits.go     what the node waits for
 //	crash.go     exits, restarts and logs
-//	mistakes.go  common mistakes behind crashes
+//	mistakes.go  common mistakes behind crashes; more in file_, probe_ and process_mistakes.go
+//	sources.go   missing ConfigMaps, Secrets and keys
 //	probes.go    failing probes and listening sockets
 //	images.go    failed pulls, compared with the node's images
 //	advice.go    remedies

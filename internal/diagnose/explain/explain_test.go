@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt")
@@ -68,26 +69,26 @@ func TestWhy(t *testing.T) {
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending, containerStatuses: [{name: app, state: {waiting: {reason: ImagePullBackOff}}}]}}`),
 			Explanation: &control.Explanation{
 				Phase: "Preparing",
-				Waits: []control.Wait{{Subject: "app", For: "another attempt to pull r.example/app:1, which failed: 401 Unauthorized", Since: ago(12 * time.Second), Until: ago(-8 * time.Second),
+				Waits: []control.Wait{{Subject: "app", Cause: podwait.Cause{Reason: podwait.PullFailed, Target: "r.example/app:1", Message: "401 Unauthorized"}, Since: ago(12 * time.Second), Until: ago(-8 * time.Second),
 					Hint: "r.example asks for a password: secret regcred is for docker.io"}},
 				Log: []control.Entry{entry(33*time.Second, "", "Admitted", "the pod fits the node's resources, labels and taints"), entry(12*time.Second, "app", "PullImage failed", "r.example/app:1: 401 Unauthorized")},
 			},
 		}},
 		{name: "a missing ConfigMap", report: Report{
-			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending}}`),
+			Pod: pod(t, `{spec: {volumes: [{name: v, configMap: {name: settings}}], nodeName: vm, containers: [{name: app}]}, status: {phase: Pending}}`),
 			Explanation: &control.Explanation{Waits: []control.Wait{{
-				For: `another attempt at MountVolumes, which failed: MountVolume.SetUp failed for volume "v" : configmap "settings" not found`, Since: ago(time.Second), Until: ago(-time.Second)}}},
+				Cause: podwait.Cause{Reason: podwait.MountFailed, Message: `MountVolume.SetUp failed for volume "v" : configmap "settings" not found`}, Since: ago(time.Second), Until: ago(-time.Second)}}},
 		}},
 		{name: "a claim that the scheduler has not seen", report: Report{
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending}}`),
 			Explanation: &control.Explanation{Waits: []control.Wait{{
-				For:   `another attempt at MountVolumes, which failed: Unable to attach or mount volumes: error processing PVC default/data: PVC is not bound`,
+				Cause: podwait.Cause{Reason: podwait.MountFailed, Message: `Unable to attach or mount volumes: error processing PVC default/data: PVC is not bound`},
 				Since: ago(time.Second), Until: ago(-time.Second)}}},
 		}},
 		{name: "a crash loop", limit: 2, report: Report{
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Running, containerStatuses: [{name: app, state: {waiting: {reason: CrashLoopBackOff}}}]}}`),
 			Explanation: &control.Explanation{
-				Waits: []control.Wait{{Subject: "app", For: "back-off 40s after exit code 1", Since: ago(7 * time.Second), Until: ago(-33 * time.Second)}},
+				Waits: []control.Wait{{Subject: "app", Cause: podwait.Cause{Reason: podwait.Exited, ExitCode: 1}, Since: ago(7 * time.Second), Until: ago(-33 * time.Second)}},
 				Log: []control.Entry{entry(90*time.Second, "app", "StartContainer", "exit code 1; restartPolicy Always; back-off 20s has elapsed"),
 					entry(7*time.Second, "app", "Back-off", "exit code 1; restartPolicy Always; wait 40s until 12:00:33"), entry(7*time.Second, "", "x", "y")},
 			},
@@ -136,7 +137,7 @@ func TestWhy(t *testing.T) {
 				p.DeletionTimestamp, p.DeletionGracePeriodSeconds = new(metaAgo(10*time.Second)), new(int64(30))
 				return p
 			}(),
-			Explanation: &control.Explanation{Phase: "Done", Waits: []control.Wait{{For: "finalizers to be removed from the pod object", Since: ago(9 * time.Second),
+			Explanation: &control.Explanation{Phase: "Done", Waits: []control.Wait{{Cause: podwait.Cause{Reason: podwait.Finalizers}, For: "finalizers to be removed from the pod object", Since: ago(9 * time.Second),
 				Hint: "the controllers that added the finalizers must remove them: example.com/hold"}}},
 		}},
 		{name: "its node is silent", report: Report{Pod: pod(t, `{spec: {nodeName: lost, containers: [{name: app}]}, status: {phase: Running}}`)}},

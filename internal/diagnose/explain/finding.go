@@ -26,23 +26,31 @@ type Finding struct {
 // IsProblem reports whether the finding is an error or a warning.
 func (f Finding) IsProblem() bool { return f.Severity == Error || f.Severity == Warning }
 
+// IsSymptom reports whether the finding shows that an application fails, for which the cause may lie outside its pod.
+func (f Finding) IsSymptom() bool {
+	return f.IsProblem() && slices.Contains([]string{Crash, NotReady, ProbeKill, InitRunning}, f.Reason)
+}
+
 // Values of Finding.Reason that the diagnosis rules check for.
 const (
-	Crash         = "Crash"
-	DoesNotFit    = "DoesNotFit"
-	Ended         = "Ended"
-	Finalizer     = "Finalizer"
-	ImagePull     = "ImagePull"
-	InitRunning   = "InitRunning"
-	LoopbackOnly  = "LoopbackOnly"
-	NodeSilent    = "NodeSilent"
-	NotListening  = "NotListening"
-	NotReady      = "NotReady"
-	ProbeKill     = "ProbeKill"
-	StartFailure  = "StartFailure"
-	Unschedulable = "Unschedulable"
-	Waiting       = "Waiting"
-	resizePending = "ResizePending"
+	Crash           = "Crash"
+	DoesNotFit      = "DoesNotFit"
+	Ended           = "Ended"
+	Finalizer       = "Finalizer"
+	ImagePull       = "ImagePull"
+	InitRunning     = "InitRunning"
+	LoopbackOnly    = "LoopbackOnly"
+	NodeSilent      = "NodeSilent"
+	NotListening    = "NotListening"
+	NotReady        = "NotReady"
+	OOMKilled       = "OOMKilled"
+	SchedulingGated = "SchedulingGated"
+	WrongPort       = "WrongPort"
+	ProbeKill       = "ProbeKill"
+	StartFailure    = "StartFailure"
+	Unschedulable   = "Unschedulable"
+	Waiting         = "Waiting"
+	resizePending   = "ResizePending"
 )
 
 // Effect describes how a finding affects another object.

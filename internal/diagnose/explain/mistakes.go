@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -8,7 +9,8 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 var (
@@ -16,38 +18,68 @@ var (
 	mountMismatch = regexp.MustCompile(`error mounting .* to rootfs at "([^"]+)".*not a directory`)
 	// noInterpreter matches the error for a command whose interpreter is missing. The runtime logs this error only
 	// after it has found the command itself, so "no such file" must refer to the interpreter.
-	noInterpreter = regexp.MustCompile(`^exec (\S+): no such file or directory$`)
-	wrongFormat   = regexp.MustCompile(`^exec \S+: exec format error$`)
-	// These patterns cover the error formats of C and Go programs, nginx, Python and Node.js.
-	readOnlyWrite = regexp.MustCompile(`(?i)(?:^|[\s'"])(/[^\s:'"]+)['"]?(?::| failed \(30:) read-only file system|read-only file system(?::|, \w+) '(/[^']+)'`)
-	portInUse     = regexp.MustCompile(`(?i)address (already )?in use`)
-	localRefused  = regexp.MustCompile(`(?i)(127\.0\.0\.1|localhost|\[::1\]).*connection refused|ECONNREFUSED (127\.0\.0\.1|::1)`)
+	noInterpreter  = regexp.MustCompile(`^exec (\S+): no such file or directory$`)
+	wrongFormat    = regexp.MustCompile(`^exec \S+: exec format error$`)
+	portInUse      = regexp.MustCompile(`(?i)address (already )?in use`)
+	unknownCA      = regexp.MustCompile(`(?i)certificate signed by unknown authority|unable to get local issuer certificate|PKIX path building failed`)
+	foreignAddress = regexp.MustCompile(`(?i)(bind|listen).*(cannot assign requested address|address not available)`)
+	localRefused   = regexp.MustCompile(`(?i)(127\.0\.0\.1|localhost|\[::1\]).*connection refused|Failed to connect to (localhost|127\.0\.0\.1) port|ECONNREFUSED (127\.0\.0\.1|::1)`)
 )
 
 // mistake returns the remedy for a crash that points to a common mistake in the spec or the image, or "".
 func (a *Report) mistake(c *v1.Container, exit *v1.ContainerStateTerminated) string {
 	log, known := a.Logs[c.Name]
 	switch {
-	case exit.Reason == "StartError":
-		return startMistake(a.Pod, c, exit.Message)
 	case exit.ExitCode != 0:
-		return loggedMistake(a.Pod, c, strings.Join(log, "\n"))
+		return cmp.Or(splitScript(c), loggedMistake(a.Pod, c, strings.Join(log, "\n")))
 	case known && len(log) == 0 && len(c.Command)+len(c.Args) == 0 && runTime(exit) < Patience:
 		return "the container has no command, and the image's default exits immediately: set one that stays in the foreground"
 	}
 	return ""
 }
 
+// explainStall adds a remedy for a container that keeps running without finishing or becoming ready.
+func (a *Report) explainStall(f *Finding) {
+	c := container(a.Pod, f.Subject)
+	if c == nil || !f.IsProblem() {
+		return
+	}
+	if f.Reason == InitRunning && len(a.ownSockets(c)) > 0 {
+		f.Remedy = "it runs a server, and the pod waits for it to exit: if it is a sidecar, give it restartPolicy Always"
+	} else if log := a.Logs[c.Name]; len(log) > 0 && !strings.Contains(f.Because, "statuscode: 4") {
+		// The process has survived earlier errors, so only its last line counts.
+		f.Remedy = cmp.Or(loggedMistake(a.Pod, c, log[len(log)-1]), f.Remedy)
+	}
+}
+
+// splitScript returns the remedy for a shell command whose words are separate list items, or "".
+func splitScript(c *v1.Container) string {
+	words := slices.Concat(c.Command, c.Args)
+	if len(words) < 4 || !slices.Contains([]string{"sh", "bash", "ash", "dash"}, path.Base(words[0])) || words[1] != "-c" || strings.Contains(words[2], "$") {
+		return ""
+	}
+	return fmt.Sprintf("sh -c runs only the next list item, %q: put the whole script into that item", words[2])
+}
+
 func startMistake(p *v1.Pod, c *v1.Container, message string) string {
 	if m := mountMismatch.FindStringSubmatch(message); m != nil {
 		return "the mount at " + m[1] + " puts a directory on a file, or the reverse: to mount one file, set subPath to a file or key that the volume has"
 	}
+	return commandMistake(p, c, message)
+}
+
+// commandMistake returns the remedy for a command that could not be executed, or "".
+func commandMistake(p *v1.Pod, c *v1.Container, message string) string {
 	m := execFailed.FindStringSubmatch(message)
 	if m == nil {
 		return ""
 	}
 	command, denied := strings.Trim(m[1], `"`), m[2] == "permission denied"
 	switch volume, _ := volumeAt(p, c, command); {
+	case strings.HasPrefix(command, "-") && len(c.Command) > 0:
+		return "command replaces the image's entrypoint: start it with the executable, or pass the flags as args"
+	case strings.HasPrefix(command, "-"):
+		return "args replace the image's CMD, and it has no entrypoint: name the executable in command"
 	case !denied && strings.Contains(command, " "):
 		return "the whole string is taken as the executable's name: make each argument a separate list item, or run it with sh -c"
 	case volume == nil:
@@ -65,33 +97,23 @@ func loggedMistake(p *v1.Pod, c *v1.Container, log string) string {
 	if m := noInterpreter.FindStringSubmatch(log); m != nil {
 		return m[1] + " exists, but its interpreter does not: check a script's #! line and remove CRLF line endings, or build a binary for the image's C library"
 	}
-	if m := readOnlyWrite.FindStringSubmatch(log); m != nil {
-		if remedy := readOnlyMistake(p, c, m[1]+m[2]); remedy != "" {
-			return remedy
-		}
+	if remedy := cmp.Or(variableMistake(p, c, log), fileMistake(p, c, log), privilegeMistake(p, c, log)); remedy != "" {
+		return remedy
 	}
 	switch {
 	case wrongFormat.MatchString(log):
 		return Advice(log)
+	case unknownCA.MatchString(log):
+		return "the process does not trust the server's CA: add CA certificates to the image, or mount that CA; the API server's is " + tokenDirectory + "/ca.crt"
+	case p.Spec.HostNetwork && portInUse.MatchString(log):
+		return "with hostNetwork, the pod shares the node's ports: choose a free one, or remove hostNetwork"
 	case p.Spec.HostNetwork:
-	case portInUse.MatchString(log) && len(p.Spec.Containers) > 1:
+	case foreignAddress.MatchString(log):
+		return "the address that it binds is not the pod's: listen on 0.0.0.0"
+	case portInUse.MatchString(log) && len(pods.LongRunning(&p.Spec)) > 1:
 		return "the containers of a pod share its ports: if two listen on the same one, change one of them"
 	case localRefused.MatchString(log):
 		return "localhost is the pod itself: if the server runs in another pod, connect to the name of its Service"
-	}
-	return ""
-}
-
-// readOnlyMistake names the setting that makes a file read-only, or returns "".
-func readOnlyMistake(p *v1.Pod, c *v1.Container, file string) string {
-	switch volume, readOnly := volumeAt(p, c, file); {
-	case volume != nil && isProjected(volume):
-		return fmt.Sprintf("volume %s is of a type that is always read-only: if the process must write there, copy the files to an emptyDir in an init container", volume.Name)
-	case readOnly:
-		return fmt.Sprintf("volume %s is mounted with readOnly: remove that if the process must write there", volume.Name)
-	case volume != nil || strings.HasPrefix(file, "/proc/") || strings.HasPrefix(file, "/sys/"):
-	case c.SecurityContext != nil && ptr.Deref(c.SecurityContext.ReadOnlyRootFilesystem, false):
-		return "the container has readOnlyRootFilesystem: give the process an emptyDir to write to, or remove that setting"
 	}
 	return ""
 }
@@ -105,25 +127,4 @@ func memoryUnitMistake(p *v1.Pod) string {
 		}
 	}
 	return ""
-}
-
-// volumeAt returns the volume that contains the given container path, or nil, and whether it is mounted read-only.
-func volumeAt(p *v1.Pod, c *v1.Container, file string) (volume *v1.Volume, readOnly bool) {
-	var name, deepest string
-	for _, m := range c.VolumeMounts {
-		if dir := path.Clean(m.MountPath) + "/"; len(dir) > len(deepest) && strings.HasPrefix(path.Clean(file)+"/", dir) {
-			name, deepest, readOnly = m.Name, dir, m.ReadOnly
-		}
-	}
-	for i := range p.Spec.Volumes {
-		if p.Spec.Volumes[i].Name == name {
-			return &p.Spec.Volumes[i], readOnly
-		}
-	}
-	return nil, false
-}
-
-// isProjected reports whether v is a ConfigMap, Secret, projected or downward API volume.
-func isProjected(v *v1.Volume) bool {
-	return v.ConfigMap != nil || v.Secret != nil || v.Projected != nil || v.DownwardAPI != nil
 }

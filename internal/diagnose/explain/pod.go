@@ -85,7 +85,11 @@ func (a *Report) addEvidence(f *Finding) {
 		a.addLog(f)
 	case StartFailure:
 		f.Remedy = cmp.Or(f.Remedy, memoryUnitMistake(a.Pod))
+		if source, found := MissingSource(a.Pod, *f); found {
+			f.What = source.need()
+		}
 	case InitRunning, NotReady:
+		a.explainStall(f)
 		a.addLog(f)
 	}
 }
@@ -119,7 +123,7 @@ func unscheduled(pod *v1.Pod, nodes []Node, now time.Time) []Finding {
 	// The scheduler, like upstream's, ends some messages with a meaningless "not found".
 	f.Because, f.Since = strings.Replace(c.Message, ". not found", ".", 1), c.LastTransitionTime.Time
 	if len(pod.Spec.SchedulingGates) > 0 {
-		f.Reason, f.Severity = "SchedulingGated", Info
+		f.Reason, f.Severity = SchedulingGated, Info
 		var names []string
 		for _, g := range pod.Spec.SchedulingGates {
 			names = append(names, g.Name)
@@ -144,7 +148,7 @@ func ended(pod *v1.Pod) []Finding {
 	if pod.Status.Phase == v1.PodSucceeded || pod.DeletionTimestamp != nil {
 		f.Severity = Info
 	}
-	out := []Finding{f}
+	var out []Finding
 	for _, s := range statuses(pod) {
 		if t := s.State.Terminated; t != nil && (t.ExitCode != 0 || t.Message != "") {
 			severity := f.Severity
@@ -157,7 +161,10 @@ func ended(pod *v1.Pod) []Finding {
 			})
 		}
 	}
-	return out
+	if f.Severity != Info && pod.Status.Reason == "" { // the containers are the cause
+		return append(out, f)
+	}
+	return append([]Finding{f}, out...)
 }
 
 func joinReason(reason, message string) string {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // unready returns a finding for each running container that has not passed its startup or readiness probe.
@@ -31,18 +32,26 @@ func (a *Report) unready() (out []Finding) {
 			continue
 		}
 		f, failed := probed(s, kind, probe, a.Explanation)
-		if failed {
-			a.checkProbePort(&f, c, probe)
-		}
-		// Report a failing readiness probe as an error after a grace period. Do not do so for a startup probe, which is
-		// expected to fail while the container is starting.
+		// A startup probe is expected to fail until the node stops the container.
 		if kind == "Readiness" && (failed || a.Explanation == nil) && a.Pod.DeletionTimestamp == nil {
-			firstResult := (time.Duration(probe.InitialDelaySeconds) + time.Duration(probe.PeriodSeconds)) * time.Second
-			f.Severity = After(firstResult+Patience, s.State.Running.StartedAt.Time, a.Now, Error)
+			f.Severity = After(a.readinessGrace(c), s.State.Running.StartedAt.Time, a.Now, Error)
+		}
+		if failed {
+			a.explainProbe(&f, c, probe)
 		}
 		out = append(out, f)
 	}
 	return out
+}
+
+// readinessGrace returns how long a container may fail its readiness probe after it starts. One that has opened no
+// port yet may be a slow starter, and gets all the attempts of its failureThreshold.
+func (a *Report) readinessGrace(c *v1.Container) time.Duration {
+	probe, attempts := c.ReadinessProbe, int64(1)
+	if _, networked := probePort(probe); networked && len(a.ownSockets(c)) == 0 {
+		attempts = max(int64(probe.FailureThreshold), 1)
+	}
+	return saturate.Seconds(int64(probe.InitialDelaySeconds) + attempts*int64(probe.PeriodSeconds) + int64(Patience/time.Second))
 }
 
 // probed returns the finding for a container that has not passed a probe. The boolean result is true if the node
@@ -58,6 +67,9 @@ func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Expla
 		return f, false
 	}
 	f.Because = its + " has no result yet"
+	if probe.InitialDelaySeconds > 0 {
+		f.Because += fmt.Sprintf("; its initialDelaySeconds is %d", probe.InitialDelaySeconds)
+	}
 	for _, span := range e.Spans {
 		if span.Lane == s.Name && span.Kind == "ready" && span.To.After(f.Since) {
 			f.Since = span.To // count from when the container was last ready
@@ -73,35 +85,6 @@ func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Expla
 		}
 	}
 	return f, failed
-}
-
-// checkProbePort compares the port of a failing probe with the sockets on which the pod listens.
-func (a *Report) checkProbePort(f *Finding, c *v1.Container, probe *v1.Probe) {
-	var target intstr.IntOrString
-	switch {
-	case probe.HTTPGet != nil && probe.HTTPGet.Host == "":
-		target = probe.HTTPGet.Port
-	case probe.TCPSocket != nil && probe.TCPSocket.Host == "":
-		target = probe.TCPSocket.Port
-	case probe.GRPC != nil:
-		target = intstr.FromInt32(probe.GRPC.Port)
-	default:
-		return
-	}
-	port := ResolvePort(target, v1.ProtocolTCP, *c)
-	if port == 0 {
-		f.Remedy = fmt.Sprintf("the container has no port named %q: add it to its ports, or use a number in the probe", target.StrVal)
-		return
-	}
-	if a.status(c.Name).State.Running == nil {
-		return // the container is not running, so any sockets belong to other containers
-	}
-	if closed, found := CheckPort(a.Listeners, v1.ProtocolTCP, port, "the probe's port"); found {
-		f.Because += "\n" + closed.Because
-		if closed.Reason != NotListening {
-			f.Reason, f.Remedy = closed.Reason, closed.Remedy
-		}
-	}
 }
 
 // loopbackOnly reports a ready pod that listens only on loopback addresses, which other pods cannot reach.
@@ -153,7 +136,7 @@ func CheckPort(listeners control.Listeners, protocol v1.Protocol, port int32, fi
 		f.Reason, f.Because = LoopbackOnly, fmt.Sprintf("the pod listens only on %s, which is unreachable from outside the pod", loopback)
 		f.Remedy = fmt.Sprintf("make the process listen on 0.0.0.0:%d", port)
 	case len(others) > 0:
-		f.Reason, f.Because = "WrongPort", fmt.Sprintf("nothing listens on %s port %d; the pod listens on %s", protocol, port, Enumerate(others))
+		f.Reason, f.Because = WrongPort, fmt.Sprintf("nothing listens on %s port %d; the pod listens on %s", protocol, port, Enumerate(others))
 		f.Remedy = fmt.Sprintf("correct %s, or make the process listen on port %d", field, port)
 	default:
 		f.Reason, f.Because = NotListening, fmt.Sprintf("nothing in the pod listens on any %s port", protocol)

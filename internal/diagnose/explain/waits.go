@@ -1,99 +1,99 @@
 package explain
 
 import (
+	"fmt"
 	"strings"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
-// waits returns the conditions that the pod is waiting for, as reported by its node. If the node sent no report, they
+// waits returns the conditions that the pod is waiting for. Those that its node did not report, or did not classify,
 // are derived from the container statuses.
 func (a *Report) waits() (waits []control.Wait) {
 	if e := a.Explanation; e != nil {
-		if e.GoneAt.IsZero() {
-			return e.Waits
+		if !e.GoneAt.IsZero() {
+			return nil
 		}
-		return nil
+		for _, w := range e.Waits {
+			if s := a.status(w.Subject); w.Reason == "" && s.State.Waiting != nil {
+				w.Cause = causeOfStatus(s)
+			}
+			waits = append(waits, w)
+		}
+		for _, action := range e.InFlight {
+			if action.Reason == podwait.PostStartHook {
+				waits = append(waits, control.Wait{Cause: podwait.Cause{Reason: action.Reason}, Subject: action.Container, For: "its postStart hook", Since: action.Since})
+			}
+		}
+		return waits
 	}
 	if a.Pod == nil || a.Pod.Status.Phase == v1.PodFailed {
 		return nil
 	}
 	for _, s := range statuses(a.Pod) {
 		if s.State.Waiting != nil {
-			waits = append(waits, control.Wait{Subject: s.Name, For: waitOfStatus(s), Since: began(a.Pod)})
+			waits = append(waits, control.Wait{Cause: causeOfStatus(s), Subject: s.Name, For: "the container to start", Since: began(a.Pod)})
 		}
 	}
 	return waits
 }
 
-// waitOfStatus describes what a container is waiting for, based on its status. It uses the same wording as the node
-// does in control.Wait.For.
-func waitOfStatus(s v1.ContainerStatus) string {
+// causeOfStatus classifies a waiting container by its status.
+func causeOfStatus(s v1.ContainerStatus) podwait.Cause {
 	w := s.State.Waiting
+	c := podwait.Cause{Reason: podwait.Step, Message: joinReason(w.Reason, w.Message)}
 	switch exit := lastExit(s); {
 	case w.Reason == "CrashLoopBackOff" && exit != nil:
-		return "back-off after " + describeExit(exit)
+		return podwait.Cause{Reason: podwait.Exited, ExitCode: exit.ExitCode}
 	case pullFailed(s):
-		return "another attempt to pull " + s.Image + ", which failed: " + joinReason(w.Reason, w.Message)
+		c.Reason, c.Target = podwait.PullFailed, s.Image
 	case strings.HasSuffix(w.Reason, "Error"):
-		return "another attempt to start it, which failed: " + joinReason(w.Reason, w.Message)
+		c.Reason = podwait.StartFailed
 	}
-	return "the container to start: " + joinReason(w.Reason, w.Message)
+	return c
 }
 
-// failedWaits identifies pods that are waiting because something failed. It maps a prefix of the node's "waiting for"
-// message to a Finding.Reason. The first match is used.
-var failedWaits = []struct{ prefix, reason string }{
-	{"back-off", Crash},
-	{"another attempt to pull", ImagePull},
-	{"another attempt", StartFailure},
-	{"the container to exit: liveness probe", ProbeKill},
-	{"the container to exit: startup probe", ProbeKill},
-	{"node capacity", resizePending},
-	{"finalizers", Finalizer},
-}
-
-// waiting converts a node's "waiting for" message to a Finding. It splits a message of the form "summary: details" into
-// Finding.What and Finding.Because.
+// waiting converts a wait to a Finding. After a failure, the finding states the failure rather than the wait.
 func (a *Report) waiting(w control.Wait) Finding {
-	what, why, _ := strings.Cut(w.For, ", which failed: ")
-	if why == "" {
-		what, why, _ = strings.Cut(w.For, ": ")
-	}
-	f := Finding{Subject: w.Subject, Reason: Waiting, Severity: Progress, What: describeWait(what), Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
-	for _, failed := range failedWaits {
-		if strings.HasPrefix(w.For, failed.prefix) {
-			f.Reason, f.Severity = failed.reason, Error
-			break
+	f := Finding{Subject: w.Subject, Reason: StartFailure, Severity: Error, Because: w.Message, Since: w.Since, Until: w.Until, Remedy: w.Hint}
+	f.What = "is waiting for " + strings.TrimSuffix(w.For, ": "+w.Message)
+	status := a.status(w.Subject)
+	switch w.Reason {
+	case podwait.Exited:
+		f.Reason, f.What = Crash, fmt.Sprintf("terminated with exit code %d", w.ExitCode)
+		if exit := lastExit(status); exit != nil {
+			f.Because = joinReason(informativeReason(exit.Reason), exit.Message)
+		}
+	case podwait.PullFailed:
+		f.Reason, f.What = ImagePull, "cannot pull "+w.Target
+	case podwait.MountFailed:
+		f.What = "cannot mount its volumes"
+	case podwait.SandboxFailed:
+		f.What = "cannot create its sandbox"
+	case podwait.StartFailed:
+		f.What = "cannot start"
+	case podwait.ActionFailed:
+		f.What = "fails at " + w.Target
+	case podwait.LivenessFailed, podwait.StartupFailed:
+		f.Reason, f.Until = ProbeKill, time.Time{}
+	case podwait.Resize:
+		f.Reason = resizePending
+	case podwait.Finalizers:
+		f.Reason = Finalizer
+	case podwait.PostStartHook:
+		f.Reason, f.Severity = Waiting, After(Patience, w.Since, a.Now, Warning)
+		f.Remedy = "the container counts as started only when the hook returns: do not run a long-lived process in it"
+	default:
+		f.Reason, f.Severity = Waiting, Progress
+		if w.Reason == podwait.InitContainer && status.State.Running != nil {
+			f.Reason, f.What, f.Severity = InitRunning, "is an init container that has not finished", After(Patience, w.Since, a.Now, Warning)
 		}
 	}
-	status := a.status(w.Subject)
-	switch exit := lastExit(status); {
-	case f.Reason == Crash && why == "" && exit != nil:
-		f.Because = exit.Message
-	case what == "the init container to end" && status.State.Running != nil:
-		f.Reason, f.Severity = InitRunning, After(Patience, w.Since, a.Now, Warning)
-	case what == "its postStart hook":
-		f.Severity = After(Patience, w.Since, a.Now, Warning)
-	}
 	return f
-}
-
-// describeWait turns what a container is waiting for into the rest of a sentence that starts with the container's name.
-// A restart back-off has the form "back-off [DELAY ]after [REASON, ]exit code N".
-func describeWait(what string) string {
-	rest, backOff := strings.CutPrefix(what, "back-off ")
-	delay, rest, _ := strings.Cut(rest, "after ")
-	reason, code, exited := strings.Cut(rest, "exit code ")
-	if !backOff || !exited {
-		return "is waiting for " + what
-	}
-	if reason != "" {
-		code += " (" + strings.TrimSuffix(reason, ", ") + ")"
-	}
-	return "terminated with exit code " + code + " and restarts after a " + delay + "back-off"
 }
 
 // status returns a container's status, which is empty if there is none.

@@ -112,6 +112,9 @@ func (f Finding) write(w io.Writer, s Style, now time.Time, namespace string) {
 	if !f.Since.IsZero() && f.Since.Before(now) {
 		times = append(times, "since "+Duration(now.Sub(f.Since))+" ago")
 	}
+	if f.Severity == Error && !f.Until.IsZero() { // Since is only the start of this back-off
+		times = []string{"next attempt in " + Duration(f.Until.Sub(now))}
+	}
 	if len(times) > 0 {
 		line += s.paint(dim, " ("+strings.Join(times, ", ")+")")
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/kube/podwait"
 	"github.com/proa-project/proa/internal/node/history"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -46,10 +47,11 @@ type Explanation struct {
 
 // InFlight is an action in progress.
 type InFlight struct {
-	Kind      podlife.Kind `json:"kind"`
-	Container string       `json:"container,omitempty"`
-	Why       string       `json:"why"`
-	Since     time.Time    `json:"since"`
+	Kind      podlife.Kind   `json:"kind"`
+	Container string         `json:"container,omitempty"`
+	Why       string         `json:"why"`
+	Reason    podwait.Reason `json:"reason,omitempty"`
+	Since     time.Time      `json:"since"`
 }
 
 // Wait is a podlife.Wait together with the time at which the wait began.

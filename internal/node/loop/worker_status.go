@@ -128,7 +128,7 @@ func (w *worker) recordDecision(out podlife.Output) {
 		UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Phase: out.Phase, WakeAt: out.WakeAt, Probes: probeVerdicts(out.Memory),
 	}
 	for _, f := range w.running {
-		e.InFlight = append(e.InFlight, InFlight{Kind: f.action.Kind, Container: f.action.Container, Why: f.action.Why, Since: f.since})
+		e.InFlight = append(e.InFlight, InFlight{Kind: f.action.Kind, Container: f.action.Container, Reason: f.action.Reason, Why: f.action.Why, Since: f.since})
 	}
 	for _, wait := range out.Waits {
 		e.Waits = append(e.Waits, Wait{Wait: wait})

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // Allocation holds the resources that the node has allocated to a pod (KEP-1287). Containers
@@ -138,6 +140,7 @@ func (d *decision) deferResize(verdict *Admission, generation int64) {
 	// Retry periodically. The pod is synced when other pods free resources, but nothing triggers a sync when the
 	// node's capacity grows.
 	d.waitFor("", "node capacity to resize: "+verdict.Message, d.in.Now.Add(d.in.Policy.RetryMax))
+	d.cause(podwait.Cause{Reason: podwait.Resize, Message: verdict.Message})
 	old := d.mem.ResizePending
 	now := &ResizeCondition{Reason: v1.PodReasonDeferred, Message: verdict.Message, Generation: generation, Since: d.in.Now}
 	if old != nil {

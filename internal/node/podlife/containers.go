@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proa-project/proa/internal/kube/podwait"
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
@@ -79,7 +80,7 @@ func (d *decision) requestPostStart(v *containerState) {
 	d.request(Action{
 		ID: "poststart:" + v.inst.ID, Kind: RunHook, Hook: PostStart,
 		Container: v.spec.Name, ContainerID: v.inst.ID, Attempt: uint32(v.inst.Attempt),
-		Why: "the container has just started",
+		Why: "the container has just started", Reason: podwait.PostStartHook,
 	})
 }
 
@@ -106,9 +107,9 @@ func restartSuffix(v *containerState, again bool) string {
 func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState) {
 	grace := d.gracePeriod()
 	probe := v.spec.LivenessProbe
-	word := "liveness"
+	word, reason := "liveness", podwait.LivenessFailed
 	if kind == Startup {
-		probe, word = v.spec.StartupProbe, "startup"
+		probe, word, reason = v.spec.StartupProbe, "startup", podwait.StartupFailed
 	}
 	if probe != nil && probe.TerminationGracePeriodSeconds != nil {
 		grace = saturate.Seconds(*probe.TerminationGracePeriodSeconds)
@@ -123,7 +124,7 @@ func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState
 		message: message,
 		why: fmt.Sprintf("%s probe failed %d of %d at %s: %s",
 			word, p.Run, p.Threshold, p.At.UTC().Format(time.TimeOnly), p.Output),
-		deadline: d.in.Now.Add(grace), replace: again,
+		deadline: d.in.Now.Add(grace), replace: again, reason: reason,
 	})
 }
 

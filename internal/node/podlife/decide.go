@@ -1,11 +1,14 @@
 package podlife
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // Decide returns what to do next for one pod. The same input always gives the same output.
@@ -96,6 +99,7 @@ func (d *decision) request(a Action) {
 	}
 	if r, ok := d.mem.Retries[a.ID]; ok && r.At.After(d.in.Now) {
 		d.waitFor(a.Container, fmt.Sprintf("another attempt at %s, which failed: %s", a.Kind, r.Message), r.At)
+		d.cause(podwait.Cause{Reason: cmp.Or(failureReasons[a.Kind], podwait.ActionFailed), Message: r.Message, Target: string(a.Kind)})
 		d.hint(r.Hint)
 		return
 	}
@@ -105,8 +109,10 @@ func (d *decision) request(a Action) {
 		}
 	}
 	d.out.Actions = append(d.out.Actions, a)
-	d.log(subject(a), string(a.Kind), a.Why)
+	d.logReason(a.Reason, subject(a), string(a.Kind), a.Why)
 }
+
+var failureReasons = map[Kind]podwait.Reason{MountVolumes: podwait.MountFailed, CreateSandbox: podwait.SandboxFailed}
 
 func subject(a Action) string {
 	if a.Container != "" {
@@ -143,8 +149,10 @@ func (d *decision) cancel(kinds ...Kind) {
 }
 
 // log adds an entry to the pod's history, which `proa why` shows.
-func (d *decision) log(subject, what, why string) {
-	d.out.Log = append(d.out.Log, LogEntry{At: d.in.Now, Phase: d.mem.Phase, Subject: subject, What: what, Why: why})
+func (d *decision) log(subject, what, why string) { d.logReason("", subject, what, why) }
+
+func (d *decision) logReason(reason podwait.Reason, subject, what, why string) {
+	d.out.Log = append(d.out.Log, LogEntry{At: d.in.Now, Phase: d.mem.Phase, Subject: subject, What: what, Why: why, Reason: reason})
 }
 
 func (d *decision) event(warning bool, container, reason, format string, args ...any) {
@@ -155,9 +163,12 @@ func (d *decision) event(warning bool, container, reason, format string, args ..
 
 // waitFor records what the pod waits for. If a nonzero time is given, Decide is called again then.
 func (d *decision) waitFor(subject, what string, until time.Time) {
-	d.out.Waits = append(d.out.Waits, Wait{Subject: subject, For: what, Until: until})
+	d.out.Waits = append(d.out.Waits, Wait{Cause: podwait.Cause{Reason: podwait.Step}, Subject: subject, For: what, Until: until})
 	d.wakeAt(until)
 }
+
+// cause classifies the entry added by the last waitFor call, which is otherwise an ordinary step.
+func (d *decision) cause(c podwait.Cause) { d.out.Waits[len(d.out.Waits)-1].Cause = c }
 
 // hint attaches a suggested remedy to the entry added by the last waitFor call.
 func (d *decision) hint(text string) { d.out.Waits[len(d.out.Waits)-1].Hint = text }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // ensureImage makes sure that the image of the container's next instance is present, according to the pull policy. It
@@ -30,12 +32,14 @@ func (d *decision) ensureImage(v *containerState, attempt int) bool {
 func (d *decision) requestPull(m *ImageMemory, a Action) {
 	if m.Error == nil || !d.in.Now.Before(m.RetryAt) {
 		if m.Error != nil {
+			a.Reason = podwait.PullFailed
 			a.Why += fmt.Sprintf("; try %d, after: %s", m.Failures+1, m.Error.Message)
 		}
 		d.request(a)
 		return
 	}
 	d.waitFor(subject(a), fmt.Sprintf("another attempt to pull %s, which failed: %s", a.Image, m.Error.Message), m.RetryAt)
+	d.cause(podwait.Cause{Reason: podwait.PullFailed, Message: m.Error.Message, Target: a.Image})
 	d.hint(m.Error.Hint)
 	if m.BackOffReported || !hasPullBackOff(m.Error.Reason) {
 		return

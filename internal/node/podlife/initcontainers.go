@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // runInitContainers runs the init containers in order: each must succeed (a sidecar must have started) before the next
@@ -26,6 +28,7 @@ func (d *decision) runInitContainers() bool {
 		case v.alive():
 			d.superviseRunning(v)
 			d.waitFor(v.spec.Name, "the init container to end", time.Time{})
+			d.cause(podwait.Cause{Reason: podwait.InitContainer})
 			return false
 		default:
 			d.startOrRestart(v)

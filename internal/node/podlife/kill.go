@@ -1,14 +1,18 @@
 package podlife
 
 import (
+	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // killRequest specifies how and why to stop a container.
 type killRequest struct {
-	message  string // message of the Killing event
-	why      string // reason shown by `proa why`
+	message  string         // message of the Killing event
+	why      string         // reason shown by `proa why`
+	reason   podwait.Reason // set if a probe failed
 	deadline time.Time
 	// replace is true if the container must be restarted after the kill, regardless of its restart policy.
 	replace bool
@@ -19,7 +23,7 @@ type killRequest struct {
 func (d *decision) requestKill(v *containerState, e killRequest) {
 	k := v.mem.Kill
 	if k == nil {
-		v.mem.Kill = &Kill{ID: v.inst.ID, Why: e.why, Since: d.in.Now, Deadline: e.deadline}
+		v.mem.Kill = &Kill{ID: v.inst.ID, Why: e.why, Reason: e.reason, Since: d.in.Now, Deadline: e.deadline}
 		if e.replace {
 			v.mem.Replaced = ReplacedInstance{ID: v.inst.ID, Why: e.why}
 		}
@@ -53,9 +57,10 @@ func (d *decision) continueKill(v *containerState, mayStop bool) {
 	if preStop(v.spec) != nil && !k.HookDone && k.KillAt.IsZero() && v.running() {
 		if left > 0 {
 			d.waitFor(v.spec.Name, "its preStop hook", k.Deadline)
+			d.cause(podwait.Cause{Reason: cmp.Or(k.Reason, podwait.Step), Message: k.Why})
 			d.hint("when the grace period expires, the container is stopped even if the hook is still running")
 			d.request(Action{
-				ID: "prestop:" + k.ID, Kind: RunHook, Hook: PreStop, Container: v.spec.Name, ContainerID: k.ID, Why: k.Why,
+				ID: "prestop:" + k.ID, Kind: RunHook, Hook: PreStop, Container: v.spec.Name, ContainerID: k.ID, Why: k.Why, Reason: k.Reason,
 			})
 			return
 		}
@@ -99,8 +104,9 @@ func (d *decision) stopContainer(v *containerState, at time.Time) {
 	}
 	d.request(Action{
 		ID: fmt.Sprintf("stop:%s:%d", k.ID, k.Attempts), Kind: StopContainer, Container: v.spec.Name, ContainerID: k.ID,
-		Grace: max(k.KillAt.Sub(d.in.Now), 0), Why: k.Why,
+		Grace: max(k.KillAt.Sub(d.in.Now), 0), Why: k.Why, Reason: k.Reason,
 	})
 	d.waitFor(v.spec.Name, "the container to exit: "+k.Why, time.Time{})
+	d.cause(podwait.Cause{Reason: cmp.Or(k.Reason, podwait.Step), Message: k.Why})
 	d.hint("it was sent its stop signal and will be killed at " + k.KillAt.UTC().Format(time.TimeOnly))
 }

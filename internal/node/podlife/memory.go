@@ -4,6 +4,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // Memory is the part of a pod's state that must survive a restart of the agent and can't be
@@ -195,11 +197,12 @@ func (h *Hook) Blocks(attempt int) bool {
 
 // Kill tracks the progress of stopping one container instance.
 type Kill struct {
-	ID       string    `json:"id"`
-	Why      string    `json:"why"`
-	Since    time.Time `json:"since"`
-	Deadline time.Time `json:"deadline"`
-	HookDone bool      `json:"hookDone,omitempty"`
+	ID       string         `json:"id"`
+	Why      string         `json:"why"`
+	Reason   podwait.Reason `json:"reason,omitempty"`
+	Since    time.Time      `json:"since"`
+	Deadline time.Time      `json:"deadline"`
+	HookDone bool           `json:"hookDone,omitempty"`
 	// KillAt is the time at which the runtime will send KILL. It is zero until a stop has been requested.
 	KillAt time.Time `json:"killAt,omitzero"`
 	// Attempts counts how often the stop was reissued with a shorter grace period. It keeps the action IDs unique.

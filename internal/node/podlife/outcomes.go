@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sort"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // applyOutcomes records the outcomes of actions and the probe results since the last call.
@@ -211,7 +213,7 @@ func (d *decision) applyHook(o Outcome) {
 		// response to an HTTP hook.
 		d.event(true, v.spec.Name, "FailedPostStartHook", "PostStartHook failed")
 		v.mem.StartFailure = &Waiting{Reason: "PostStartHookError", Message: o.Message}
-		d.log(v.spec.Name, "postStart hook failed", o.Message)
+		d.logReason(podwait.PostStartFailed, v.spec.Name, "postStart hook failed", o.Message)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // Output is the result of Decide.
@@ -26,15 +28,17 @@ type Output struct {
 
 // LogEntry is one line of a pod's decision log.
 type LogEntry struct {
-	At      time.Time `json:"at"`
-	Phase   Phase     `json:"phase"`
-	Subject string    `json:"subject,omitempty"` // container or volume name; "" for the pod itself
-	What    string    `json:"what"`
-	Why     string    `json:"why"`
+	At      time.Time      `json:"at"`
+	Phase   Phase          `json:"phase"`
+	Subject string         `json:"subject,omitempty"` // container or volume name; "" for the pod itself
+	What    string         `json:"what"`
+	Why     string         `json:"why"`
+	Reason  podwait.Reason `json:"reason,omitempty"`
 }
 
 // Wait describes a condition that blocks the pod or one of its containers.
 type Wait struct {
+	podwait.Cause
 	Subject string    `json:"subject,omitempty"`
 	For     string    `json:"for"`
 	Until   time.Time `json:"until,omitzero"`
@@ -88,6 +92,8 @@ type Action struct {
 	ID   string // stable, so that an action in flight is not started again
 	Kind Kind
 	Why  string
+	// Reason classifies Why, if a diagnosis depends on it.
+	Reason podwait.Reason
 
 	Container   string            // container name in the spec
 	ContainerID string            // ID of an existing container

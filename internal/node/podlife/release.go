@@ -3,6 +3,8 @@ package podlife
 import (
 	"strings"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // release frees the pod's resources on the node: network, volumes, devices and cgroup, in parallel where possible.
@@ -116,6 +118,7 @@ func (d *decision) forget() {
 		return
 	}
 	d.waitFor("", "finalizers to be removed from the pod object", time.Time{})
+	d.cause(podwait.Cause{Reason: podwait.Finalizers})
 	if f := d.in.Pod.Finalizers; len(f) > 0 {
 		d.hint("the controllers that added the finalizers must remove them: " + strings.Join(f, ", "))
 	}

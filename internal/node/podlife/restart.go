@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // shouldRestart reports whether the exited container must be restarted, either because the agent is replacing it or
@@ -45,6 +46,7 @@ func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 	why = fmt.Sprintf("%s; %s", exitDescription(v.inst), d.restartReason(v))
 	if d.in.Now.Before(b.Due) {
 		d.waitFor(v.spec.Name, fmt.Sprintf("back-off %s after %s", b.Wait, exitDescription(v.inst)), b.Due)
+		d.cause(podwait.Cause{Reason: podwait.Exited, ExitCode: v.inst.ExitCode})
 		d.hint(exitHint(v))
 		return "", false
 	}

@@ -3,6 +3,8 @@ package podlife
 import (
 	"fmt"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // startContainer starts or restarts a container. It first waits for the pod's volumes and sandbox, and then for the
@@ -24,6 +26,7 @@ func (d *decision) startContainer(v *containerState, why string) {
 	}
 	if f := v.mem.StartFailure; f != nil && d.in.Now.Before(v.mem.StartRetry.At) {
 		d.waitFor(v.spec.Name, "another attempt to start it, which failed: "+f.Message, v.mem.StartRetry.At)
+		d.cause(podwait.Cause{Reason: podwait.StartFailed, Message: f.Message})
 		d.hint(f.Hint)
 		return
 	}

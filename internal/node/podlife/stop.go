@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // stopContainers stops all containers of the pod under one shared deadline, and cancels pending setup and start actions.
@@ -70,6 +72,7 @@ func (d *decision) awaitPostStart() bool {
 		v := d.containers[starting]
 		s.AwaitsPostStart = true
 		d.waitFor(v.spec.Name, "its postStart hook", s.Deadline)
+		d.cause(podwait.Cause{Reason: podwait.PostStartHook})
 		if !d.inProgress(StartContainer, v.spec.Name) {
 			d.requestPostStart(v)
 		}

@@ -1,0 +1,113 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+var (
+	probeTimedOut  = regexp.MustCompile(`deadline exceeded|Client\.Timeout|timed out after`)
+	probeDenied    = regexp.MustCompile(`statuscode: 40[13]`)
+	probeNoCommand = regexp.MustCompile(`executable file not found|exec: ".*no such file or directory|sh: .*: (command )?not found`)
+)
+
+// explainProbe refines the finding of a failing probe. It reports whether it found a mistake that time will not fix.
+func (a *Report) explainProbe(f *Finding, c *v1.Container, probe *v1.Probe) (certain bool) {
+	switch output := f.Because; {
+	case probe.Exec != nil && probeNoCommand.MatchString(output):
+		f.Remedy = cmp.Or(commandMistake(a.Pod, c, output), "the image lacks the probe's command: correct it, or use an httpGet or tcpSocket probe, which the node runs")
+	case strings.Contains(output, "server gave HTTP response to HTTPS client"):
+		f.Remedy = "the port serves plain HTTP: set the probe's scheme to HTTP"
+	case probeDenied.MatchString(output):
+		f.Remedy = "the server denies the probe: use a path that needs no credentials, or send them in httpHeaders"
+	case strings.Contains(output, "statuscode: 404"):
+		f.Remedy += "; the server does not have that path"
+		return false
+	case strings.Contains(output, "statuscode: 400") && probe.HTTPGet != nil:
+		f.Remedy += "; if the port serves TLS, use the scheme HTTPS, and if the server checks the Host header, set it in httpHeaders"
+	case probeTimedOut.MatchString(output):
+		f.Remedy += fmt.Sprintf(" within %ds; if it needs longer, raise the probe's timeoutSeconds", probe.TimeoutSeconds)
+		return false
+	case !a.Pod.Spec.HostNetwork && slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, probeHost(probe)):
+		f.Remedy = "the node runs the probe, so its host " + probeHost(probe) + " is the node: remove host to probe the pod's IP address"
+	default:
+		return a.checkProbePort(f, c, probe)
+	}
+	return true
+}
+
+func probeHost(probe *v1.Probe) string {
+	switch {
+	case probe.HTTPGet != nil:
+		return probe.HTTPGet.Host
+	case probe.TCPSocket != nil:
+		return probe.TCPSocket.Host
+	}
+	return ""
+}
+
+// probePort returns the port of a probe that connects to the pod.
+func probePort(probe *v1.Probe) (port intstr.IntOrString, networked bool) {
+	switch {
+	case probeHost(probe) != "":
+	case probe.HTTPGet != nil:
+		return probe.HTTPGet.Port, true
+	case probe.TCPSocket != nil:
+		return probe.TCPSocket.Port, true
+	case probe.GRPC != nil:
+		return intstr.FromInt32(probe.GRPC.Port), true
+	}
+	return port, false
+}
+
+// checkProbePort compares the port of a failing probe with the pod's sockets or, if the container does not run, with
+// the ports that it declares.
+func (a *Report) checkProbePort(f *Finding, c *v1.Container, probe *v1.Probe) (certain bool) {
+	target, networked := probePort(probe)
+	if !networked {
+		return false
+	}
+	port := ResolvePort(target, v1.ProtocolTCP, *c)
+	if port == 0 {
+		f.Remedy = fmt.Sprintf("the container has no port named %q: add it to its ports, or use a number in the probe", target.StrVal)
+		return true
+	}
+	if a.status(c.Name).State.Running == nil {
+		if len(c.Ports) > 0 && !declares(c, port) {
+			f.Because += fmt.Sprintf("\nthe probe uses port %d, and the container declares port %d", port, c.Ports[0].ContainerPort)
+		}
+		return false
+	}
+	closed, found := CheckPort(a.Listeners, v1.ProtocolTCP, port, "the probe's port")
+	if !found {
+		return false
+	}
+	f.Because += "\n" + closed.Because
+	// A process that is still starting may open its ports one by one.
+	if closed.Reason == LoopbackOnly || f.Severity == Error && len(a.ownSockets(c)) > 0 {
+		f.Reason, f.Remedy = closed.Reason, closed.Remedy
+	}
+	return closed.Reason == LoopbackOnly
+}
+
+// ownSockets returns the pod's TCP sockets that must be the container's: all if it runs alone, and otherwise those
+// that it declares.
+func (a *Report) ownSockets(c *v1.Container) []netip.AddrPort {
+	shared := len(pods.LongRunning(&a.Pod.Spec)) > 1
+	return slices.DeleteFunc(slices.Clone(a.Listeners[string(v1.ProtocolTCP)]), func(s netip.AddrPort) bool {
+		return shared && !declares(c, int32(s.Port()))
+	})
+}
+
+func declares(c *v1.Container, port int32) bool {
+	return slices.ContainsFunc(c.Ports, func(p v1.ContainerPort) bool { return p.ContainerPort == port })
+}

@@ -1,0 +1,113 @@
+package explain
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+)
+
+var (
+	variableReference = regexp.MustCompile(`\$[({]?([A-Za-z_]\w*)[)}]?`)
+	variableName      = regexp.MustCompile(`\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b`)
+	variableUnset     = regexp.MustCompile(`(?i)not set|unset|required|missing|undefined|not defined|must be set|KeyError`)
+	serviceLink       = regexp.MustCompile(`(?i)(invalid|pars|bad|number|integer).*tcp://[\d.]+:\d+|tcp://[\d.]+:\d+.*(invalid|number|integer|too many colons)`)
+	bindDenied        = regexp.MustCompile(`(?i)(bind|listen).*(permission denied|EACCES)`)
+)
+
+// variableMistake returns the remedy for a logged error that the container's environment explains, or "".
+func variableMistake(p *v1.Pod, c *v1.Container, log string) string {
+	texts := slices.Concat(c.Command, c.Args)
+	if slices.Contains(texts, "-c") { // a shell expands the references in its script
+		texts = nil
+	}
+	for _, v := range c.Env {
+		texts = append(texts, v.Value)
+	}
+	spec := strings.Join(texts, "\n")
+	for _, m := range variableReference.FindAllStringSubmatch(spec, -1) {
+		switch {
+		case !strings.Contains(log, m[0]):
+		case strings.HasPrefix(m[0], "$("):
+			return fmt.Sprintf("%s was not expanded: define %s in env, before any variable that refers to it", m[0], m[1])
+		default:
+			return fmt.Sprintf("%s was not expanded, because no shell reads it: write $(%s)", m[0], m[1])
+		}
+	}
+	if serviceLink.MatchString(log) && ptr.Deref(p.Spec.EnableServiceLinks, true) && !strings.Contains(spec, "tcp://") {
+		return "each Service in the namespace sets a variable NAME_PORT=tcp://ADDRESS: set that variable yourself, or enableServiceLinks to false"
+	}
+	for _, wanted := range UnsetVariables(log) {
+		defined := slices.ContainsFunc(c.Env, func(v v1.EnvVar) bool { return v.Name == wanted })
+		if i := slices.IndexFunc(c.Env, func(v v1.EnvVar) bool { return Similar(strings.ToUpper(v.Name), wanted) }); i >= 0 && !defined {
+			return fmt.Sprintf("the container sets %s: if that should be %s, rename it", c.Env[i].Name, wanted)
+		}
+	}
+	return ""
+}
+
+// UnsetVariables returns the environment variables that a log reports as missing.
+func UnsetVariables(log string) (names []string) {
+	for line := range strings.Lines(log) {
+		if variableUnset.MatchString(line) {
+			names = append(names, variableName.FindAllString(line, -1)...)
+		}
+	}
+	return names
+}
+
+// capabilities lists operations that fail without a capability.
+var capabilities = []struct {
+	denied    *regexp.Regexp
+	name      v1.Capability
+	byDefault bool
+}{
+	{regexp.MustCompile(`(?i)chown.*not permitted`), "CHOWN", true},
+	{regexp.MustCompile(`(?i)set ?(gid|groups).*not permitted`), "SETGID", true},
+	{regexp.MustCompile(`(?i)setuid.*not permitted`), "SETUID", true},
+	{regexp.MustCompile(`(?i)ping: .*(not permitted|permission denied)`), "NET_RAW", true},
+	{regexp.MustCompile(`(?i)(RTNETLINK|SIOC\w+|iptables).*(not permitted|permission denied)`), "NET_ADMIN", false},
+}
+
+// privilegeMistake returns the remedy for a logged error that the container's securityContext explains, or "".
+func privilegeMistake(p *v1.Pod, c *v1.Container, log string) string {
+	security, user := ptr.Deref(c.SecurityContext, v1.SecurityContext{}), userOf(p, c)
+	if p.Spec.HostNetwork && user != 0 && bindDenied.MatchString(log) {
+		return fmt.Sprintf("with hostNetwork, user %d may not listen on a port below 1024: use a higher one, or a hostPort instead", user)
+	}
+	if strings.Contains(log, "sysctl: ") && strings.Contains(log, "Read-only file system") {
+		return "/proc/sys is read-only in a container: set a namespaced parameter in the pod's securityContext.sysctls, and any other on the node"
+	}
+	changes := ptr.Deref(security.Capabilities, v1.Capabilities{})
+	for _, needed := range capabilities {
+		listed := func(name v1.Capability) bool { return name == needed.name || strings.EqualFold(string(name), "ALL") }
+		switch {
+		case !needed.denied.MatchString(log):
+		case user != 0:
+			return fmt.Sprintf("it runs as user %d, and this operation needs root with the capability %s: leave it out, or change runAsUser", user, needed.name)
+		case ptr.Deref(security.Privileged, false) || slices.ContainsFunc(changes.Add, listed):
+		case !needed.byDefault || slices.ContainsFunc(changes.Drop, listed):
+			return fmt.Sprintf("the container lacks the capability %s: add it to securityContext.capabilities.add", needed.name)
+		}
+	}
+	return ""
+}
+
+// userOf returns the user ID that the container runs as, or 0 if it is unknown.
+func userOf(p *v1.Pod, c *v1.Container) int64 {
+	if s := c.SecurityContext; s != nil && s.RunAsUser != nil {
+		return *s.RunAsUser
+	}
+	if s := p.Spec.SecurityContext; s != nil && s.RunAsUser != nil {
+		return *s.RunAsUser
+	}
+	for _, s := range statuses(p) {
+		if s.Name == c.Name && s.User != nil && s.User.Linux != nil {
+			return s.User.Linux.UID
+		}
+	}
+	return 0
+}
