@@ -1,6 +1,7 @@
 package cause
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -24,7 +25,10 @@ var missingAtAdmission = []struct {
 	{regexp.MustCompile(`RuntimeClass "([^"]+)" not found`), runtimeClasses, "runtimeClassName"},
 }
 
+const reasonQuotaExceeded = "QuotaExceeded"
+
 var (
+	policyDenied  = regexp.MustCompile(`ValidatingAdmissionPolicy '([^']+)' with binding '([^']+)' denied request: (.*)`)
 	quotaExceeded = regexp.MustCompile(`exceeded quota: ([^,]+), (.*)`)
 	quotaUnset    = regexp.MustCompile(`failed quota: ([^:]+): (must specify .*)`)
 	limitViolated = regexp.MustCompile(`(?:(?:maximum|minimum) \S+ usage|\S+ max limit to request ratio) per [^\]]*`)
@@ -56,22 +60,27 @@ func (e *engine) rejection(namespace, message string) []finding {
 // violation explains a rejection by an admission policy, such as a ResourceQuota, a LimitRange or Pod Security.
 func (e *engine) violation(namespace, message string) finding {
 	if m := quotaExceeded.FindStringSubmatch(message); m != nil {
-		return e.rejectedByQuota(namespace, m[1], finding{Reason: "QuotaExceeded", What: "has too little left", Because: "at the last attempt, " + m[2], Remedy: "raise the quota, request less, or delete what uses it up"})
+		return e.rejectedByQuota(namespace, m[1], finding{Reason: reasonQuotaExceeded, What: "has too little left", Because: "at the last attempt, " + m[2], Remedy: "raise the quota, request less, or delete what uses it up"})
 	}
 	if m := quotaUnset.FindStringSubmatch(message); m != nil {
 		return e.rejectedByQuota(namespace, m[1], finding{Reason: "QuotaNeedsResources", What: "rejects pods that do not declare their resources", Because: m[2], Remedy: "set these resources on every container, or add a LimitRange with defaults"})
 	}
+	if m := policyDenied.FindStringSubmatch(message); m != nil {
+		return finding{Object: admissionPolicies.ref("", m[1]), Reason: "PolicyDenied", What: "denies a create request", Because: m[3], Remedy: "change the template to comply, or exempt it in the binding " + m[2]}
+	}
 	f := finding{Reason: "FailedCreate", What: "had its last create request rejected", Because: message}
 	if m := podSecurity.FindString(message); m != "" {
-		f.Reason, f.What, f.Because = "PodSecurity", "cannot create pods", "its template "+m
+		f.Reason, f.What, f.Because = "PodSecurity", "cannot create pods under the Pod Security level of namespace "+namespace, "its template "+m
 		f.Remedy = "change the template as listed or, if it needs these privileges, the namespace's pod-security.kubernetes.io/enforce label"
 	} else if m := limitViolated.FindString(message); m != "" {
 		f.Reason, f.Because, f.Remedy = "LimitRange", m, "set resources within these bounds, or change the LimitRange"
 		if all := limitRanges.hints(e, namespace); len(all) == 1 {
 			f.Object, f.What = refOf(all[0]), "rejects the requested resources"
+		} else if len(all) > 1 {
+			f.Because += "\nthe namespace has " + refs(all, namespace)
 		}
 	} else if strings.Contains(message, "must be less than or equal to") && len(limitRanges.hints(e, namespace)) > 0 {
-		f.Remedy = "set a limit of at least the request; without one, the default of the namespace's LimitRange applies"
+		f.Remedy = "set a limit of at least the request; without one, the default of the LimitRange " + names(limitRanges.hints(e, namespace)) + " applies"
 	}
 	return f
 }
@@ -122,4 +131,14 @@ func quota(q *v1.ResourceQuota) verdict {
 		}
 	}
 	return v
+}
+
+// defaultedLimit names the LimitRanges if one of them gave a container its memory limit, and otherwise returns "".
+func (e *engine) defaultedLimit(p *v1.Pod, container string) string {
+	for set := range strings.SplitSeq(p.Annotations["kubernetes.io/limit-ranger"], ";") {
+		if strings.Contains(set, "memory") && strings.Contains(set, " limit for ") && strings.HasSuffix(set, "container "+container) {
+			return "its memory limit is the default of " + cmp.Or(refs(limitRanges.hints(e, p.Namespace), p.Namespace), "a LimitRange")
+		}
+	}
+	return ""
 }

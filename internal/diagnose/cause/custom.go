@@ -13,6 +13,8 @@ import (
 
 const gatewayGroup = "gateway.networking.k8s.io"
 
+const reasonFailingCondition = "FailingCondition"
+
 // badStatus maps well-known condition types to the status that indicates a problem.
 var badStatus = map[string]string{
 	"Ready": "False", "Available": "False", "Healthy": "False", "Synced": "False", "Reconciled": "False", "Succeeded": "False",
@@ -68,7 +70,7 @@ func failingConditions(u *unstructured.Unstructured) (found []finding) {
 		if !conventional || status != bad && (status != "Unknown" || bad == "True") {
 			continue
 		}
-		f := finding{Reason: "FailingCondition", What: "reports " + name + "=" + status, Because: strings.Trim(text(c, "reason")+": "+text(c, "message"), ": ")}
+		f := finding{Reason: reasonFailingCondition, What: "reports " + name + "=" + status, Because: strings.Trim(text(c, "reason")+": "+text(c, "message"), ": ")}
 		f.Since, _ = time.Parse(time.RFC3339, text(c, "lastTransitionTime"))
 		if seen, _, _ := unstructured.NestedInt64(c, "observedGeneration"); status != bad || seen != 0 && seen < u.GetGeneration() {
 			f.Severity = explain.Progress

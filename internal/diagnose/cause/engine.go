@@ -25,15 +25,16 @@ func (v *verdict) add(findings ...finding) { v.findings = append(v.findings, fin
 // engine holds the state of one evaluation.
 type engine struct {
 	*Snapshot
-	needs    Needs
-	verdicts map[explain.Ref]verdict
-	samples  map[string]*v1.Pod        // one representative of each group of replicas in the same state
-	owners   map[explain.Ref]types.UID // maps each pod to its controller's UID
-	indexes  map[List]index
+	needs     Needs
+	verdicts  map[explain.Ref]verdict
+	samples   map[string]*v1.Pod        // one representative of each group of replicas in the same state
+	owners    map[explain.Ref]types.UID // maps each pod to its controller's UID
+	indexes   map[List]index
+	surveying bool // notes are discarded, so rules need not fetch data for them
 }
 
 func newEngine(s *Snapshot) *engine {
-	return &engine{s, Needs{Lists: map[List]bool{}}, map[explain.Ref]verdict{}, map[string]*v1.Pod{}, map[explain.Ref]types.UID{}, map[List]index{}}
+	return &engine{s, Needs{Lists: map[List]bool{}}, map[explain.Ref]verdict{}, map[string]*v1.Pod{}, map[explain.Ref]types.UID{}, map[List]index{}, false}
 }
 
 // Object diagnoses one object.
@@ -59,6 +60,7 @@ func Survey(s *Snapshot, namespace string, only *Kind) (*explain.Diagnosis, Need
 }
 
 func (e *engine) survey(namespace string, only *Kind) (found []finding) {
+	e.surveying = true
 	kinds := slices.DeleteFunc(slices.Clone(e.Kinds), func(k Kind) bool {
 		return !k.Custom && !slices.Contains(surveyed, k.GroupKind) || namespace != "" && !k.Namespaced
 	})
@@ -131,14 +133,14 @@ func (e *engine) keyOf(f finding) causeKey {
 	if owner := e.owners[f.Object]; owner != "" { // merge the same failure across a controller's replicas
 		return causeKey{owner: owner, subject: f.Subject, reason: f.Reason, severity: f.Severity}
 	}
-	return causeKey{object: f.Object, subject: f.Subject, reason: f.Reason, what: f.What, severity: f.Severity}
+	return causeKey{object: f.Object, subject: f.Subject, reason: f.Reason, what: f.What}
 }
 
-// merge returns one finding per root cause, with all the objects that it affects, ordered by severity.
+// merge returns one finding per root cause, with all the objects that it affects and the highest severity reported.
 func (e *engine) merge(findings []finding) []finding {
 	merged := []finding{}
 	position, listed := map[causeKey]int{}, map[int]sets.Set[explain.Ref]{}
-	for _, f := range findings {
+	for _, f := range causesFirst(slices.Clone(findings)) {
 		effects := append([]explain.Effect{{Object: f.Object, What: "is in the same state"}}, f.Affects...)
 		i, seen := position[e.keyOf(f)]
 		if !seen {
@@ -152,8 +154,28 @@ func (e *engine) merge(findings []finding) []finding {
 			}
 		}
 	}
-	explain.Sort(merged)
 	return merged
+}
+
+// causesFirst orders findings by severity. Within one, failing applications come after the faults that may explain them.
+func causesFirst(findings []finding) []finding {
+	rank := func(f finding) int {
+		switch {
+		case f.Reason == explain.Ended || f.Reason == reasonFailingCondition: // these only sum up other findings
+			return 2
+		case f.IsSymptom():
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(findings, func(a, b finding) int { return rank(a) - rank(b) })
+	explain.Sort(findings)
+	return findings
+}
+
+// onlyNotes reports whether nothing is wrong or in progress.
+func onlyNotes(findings []finding) bool {
+	return !slices.ContainsFunc(findings, func(f finding) bool { return f.Severity != explain.Info })
 }
 
 func isError(f finding) bool { return f.Severity == explain.Error || f.Severity == "" }

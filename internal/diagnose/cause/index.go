@@ -2,6 +2,7 @@ package cause
 
 import (
 	v1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
@@ -12,6 +13,7 @@ type indexKey struct {
 	name       string
 	controller types.UID
 	involved   types.UID // UID of an event's involved object
+	route      string    // a host and path of an Ingress
 	label      [2]string // key and value
 }
 
@@ -29,6 +31,10 @@ func newIndex(objects []Resource) index {
 		switch o := o.(type) {
 		case *v1.Event:
 			add(indexKey{involved: o.InvolvedObject.UID})
+		case *networkingv1.Ingress:
+			for _, route := range routesOf(o) {
+				add(indexKey{route: route})
+			}
 		case *v1.Pod:
 			for key, value := range o.Labels {
 				add(indexKey{label: [2]string{key, value}})

@@ -3,7 +3,9 @@ package cause
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/utils/ptr"
@@ -41,8 +43,10 @@ func (e *engine) ingress(in *networkingv1.Ingress) verdict {
 	for _, tls := range in.Spec.TLS {
 		if tls.SecretName != "" {
 			v.add(secrets.require(e, in.Namespace, tls.SecretName, "the Ingress's tls.secretName")...)
+			v.add(e.certificateKeys(secrets.ref(in.Namespace, tls.SecretName))...)
 		}
 	}
+	v.add(e.contestedRoutes(in)...)
 	v.add(e.ingressController(in)...)
 	return v
 }
@@ -87,4 +91,48 @@ func (e *engine) ingressController(in *networkingv1.Ingress) []finding {
 // addon returns the findings of the ingress addon, if it is installed.
 func (e *engine) addon() []finding {
 	return withoutInfo(follow(e, services.hints(e, addonNamespace)...))
+}
+
+func (e *engine) certificateKeys(secret explain.Ref) []finding {
+	keys := e.keys(secret)
+	for _, key := range []string{"tls.crt", "tls.key"} {
+		if _, exists := keys[key]; !exists && len(keys) > 0 {
+			return []finding{e.missingKey(explain.Source{Object: secret, Key: key}, "recreate it with kubectl create secret tls")}
+		}
+	}
+	return nil
+}
+
+// contestedRoutes reports a host and path that another Ingress of the same class also claims. Ingresses that differ in
+// their annotations are exempt, because controllers use those to split traffic.
+func (e *engine) contestedRoutes(in *networkingv1.Ingress) []finding {
+	settings := func(o *networkingv1.Ingress) map[string]string {
+		all := maps.Clone(o.Annotations)
+		maps.DeleteFunc(all, func(key, _ string) bool {
+			return strings.HasPrefix(key, "kubectl.kubernetes.io/") || strings.HasPrefix(key, "meta.helm.sh/")
+		})
+		return all
+	}
+	for _, route := range routesOf(in) {
+		rivals, _ := ingresses.read(e, "", indexKey{route: route}, false)
+		rivals = slices.DeleteFunc(rivals, func(o *networkingv1.Ingress) bool {
+			return o.UID == in.UID || !ptr.Equal(o.Spec.IngressClassName, in.Spec.IngressClassName) || !maps.Equal(settings(o), settings(in))
+		})
+		if len(rivals) > 0 {
+			return []finding{{
+				Reason: "RouteConflict", Severity: explain.Warning, What: "claims " + route + ", as does " + refs(rivals, in.Namespace),
+				Remedy: "only one of them gets the requests: give each its own host or path",
+			}}
+		}
+	}
+	return nil
+}
+
+func routesOf(in *networkingv1.Ingress) (routes []string) {
+	for _, rule := range in.Spec.Rules {
+		for _, p := range ptr.Deref(rule.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths {
+			routes = append(routes, fmt.Sprintf("%s%s (%s)", rule.Host, p.Path, ptr.Deref(p.PathType, "")))
+		}
+	}
+	return routes
 }

@@ -51,8 +51,13 @@ func (e *engine) job(j *batchv1.Job) verdict {
 			v.add(follow(e, p)...)
 		}
 	}
+	if onlyNotes(v.findings) && parallelism > 0 {
+		v.add(finding{Reason: reasonJobRunning, Severity: explain.Progress, What: "has not completed yet", Since: created(j)})
+	}
 	return v
 }
+
+const reasonJobRunning = "JobRunning"
 
 func (e *engine) failedJob(j *batchv1.Job, end *batchv1.JobCondition) []finding {
 	owned := pods.ownedBy(e, j)
@@ -95,7 +100,7 @@ func (e *engine) cronJob(c *batchv1.CronJob) verdict {
 	lastEnded := slices.IndexFunc(owned, func(j *batchv1.Job) bool { return jobEnd(j) != nil })
 	for i, j := range owned {
 		if i == lastEnded || jobEnd(j) == nil {
-			v.add(follow(e, j)...)
+			v.add(slices.DeleteFunc(follow(e, j), func(f finding) bool { return f.Reason == reasonJobRunning })...)
 		}
 	}
 	if ptr.Deref(c.Spec.Suspend, false) {

@@ -26,7 +26,12 @@ func (e *engine) networkPolicy(p *networkingv1.NetworkPolicy) (v verdict) {
 	}
 	v.state = "applies to " + explain.Count(len(selected.pods), "pod")
 	if slices.Contains(p.Spec.PolicyTypes, networkingv1.PolicyTypeEgress) {
-		v.add(e.blockedDNS(p.Namespace, selected.pods)...)
+		// A policy that allows no egress at all is probably meant to. Pods that fail because of it report that.
+		severity := explain.Warning
+		if len(p.Spec.Egress) == 0 {
+			severity = explain.Info
+		}
+		v.add(e.blockedDNS(p.Namespace, selected.pods, severity)...)
 	}
 	for _, rule := range p.Spec.Ingress {
 		v.add(e.unmatchedPeers(p.Namespace, rule.From)...)
@@ -38,8 +43,11 @@ func (e *engine) networkPolicy(p *networkingv1.NetworkPolicy) (v verdict) {
 }
 
 // blockedDNS reports the pods whose egress policies block the cluster DNS.
-func (e *engine) blockedDNS(namespace string, selected []*v1.Pod) []finding {
-	policies, _ := networkPolicies.list(e, namespace)
+func (e *engine) blockedDNS(namespace string, selected []*v1.Pod, severity explain.Severity) []finding {
+	policies := networkPolicies.hints(e, namespace)
+	if len(policies) == 0 {
+		return nil
+	}
 	dns, _ := services.get(e, clusterdns.Namespace, "kube-dns")
 	system, _ := namespaces.get(e, "", clusterdns.Namespace)
 	if dns == nil || system == nil {
@@ -50,14 +58,19 @@ func (e *engine) blockedDNS(namespace string, selected []*v1.Pod) []finding {
 	query.To.Namespace = system.Labels
 	blocked := slices.DeleteFunc(slices.Clone(selected), func(p *v1.Pod) bool {
 		query.From = policy.PeerOf(p, nil)
-		return p.Spec.DNSPolicy != v1.DNSClusterFirst || policy.Explain(policies, query)[0].Allowed()
+		return p.Spec.HostNetwork || !usesClusterDNS(p) || policy.Explain(policies, query)[0].Allowed()
 	})
 	if len(blocked) == 0 {
 		return nil
 	}
+	query.From = policy.PeerOf(blocked[0], nil)
+	policies = slices.DeleteFunc(policies, func(n *networkingv1.NetworkPolicy) bool {
+		return policy.Explain([]*networkingv1.NetworkPolicy{n}, query)[0].Allowed()
+	})
 	return []finding{{
-		Reason: "DNSBlocked", Severity: explain.Warning, What: "blocks DNS lookups", Because: "no egress rule allows the cluster DNS for " + names(blocked),
-		Remedy: "if the pods use names, allow egress to UDP and TCP port 53 in namespace " + dns.Namespace,
+		Object: refOf(policies[0]), Reason: reasonDNSBlocked, Severity: severity, What: "blocks DNS lookups",
+		Because: "no egress rule of " + refs(policies, namespace) + " allows the cluster DNS for " + refs(blocked, namespace),
+		Remedy:  "if the pods use names, allow egress to UDP and TCP port 53 in namespace " + dns.Namespace,
 	}}
 }
 

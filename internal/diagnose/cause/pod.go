@@ -3,8 +3,8 @@ package cause
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -23,13 +23,14 @@ func Pod(s *Snapshot, report *explain.Report) ([]explain.Finding, Needs) {
 	e := newEngine(s)
 	own := e.ownFindings(*report)
 	if healthy(report.Pod, s.Now) {
-		return own, e.needs
+		return append(own, e.podNotes(report.Pod)...), e.needs
 	}
 	for i := range own {
 		if root, found := e.missingSource(report.Pod, own[i]); found {
 			own[i].Because = lines(own[i].Because, root.Because)
 		}
 	}
+	own = causesFirst(append(own, e.surroundings(report.Pod, own)...))
 	return append(e.merge(e.blockers(report.Pod)), own...), e.needs
 }
 
@@ -52,6 +53,7 @@ func (e *engine) pod(p *v1.Pod) verdict {
 		}
 		v.add(f)
 	}
+	v.add(e.surroundings(p, v.findings)...)
 	if len(v.findings) == 0 && !isReady(p) && len(e.lingering(p)) == 0 {
 		v.add(finding{Reason: explain.Waiting, Severity: explain.Progress, What: v.state})
 	}
@@ -67,7 +69,15 @@ func (e *engine) healthyPod(p *v1.Pod) verdict {
 	if found := explain.LostFiles(p, lost); len(found) > 0 {
 		return verdict{state: podState(p), findings: found}
 	}
-	return verdict{state: "is healthy"}
+	return verdict{"is healthy", e.podNotes(p)}
+}
+
+// podNotes returns what may surprise the owner of a healthy pod.
+func (e *engine) podNotes(p *v1.Pod) []finding {
+	if e.surveying || finished(p) {
+		return nil
+	}
+	return slices.Concat(e.staleSources(p, explain.Info), resolverNote(p), e.blockedDNS(p.Namespace, []*v1.Pod{p}, explain.Info))
 }
 
 func finished(p *v1.Pod) bool {
@@ -138,11 +148,14 @@ func (e *engine) ownFindings(report explain.Report) []finding {
 		switch f := &found[i]; {
 		case f.Reason == explain.Unschedulable:
 			e.compareWithNodes(p, f)
+		case f.Reason == explain.OOMKilled:
+			f.Because = lines(f.Because, e.defaultedLimit(p, f.Subject))
 		case f.Reason == explain.Finalizer && p.DeletionTimestamp != nil:
 			f.Severity = explain.After(explain.Patience, f.Since, e.Now, explain.Error)
 		case f.Reason == explain.Waiting && report.Explanation == nil && !hasCondition(p, v1.PodReadyToStartContainers):
 			if message := e.lastWarning(p, time.Time{}, "FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"); message != "" {
 				f.Reason, f.Severity, f.Because, f.Remedy = explain.StartFailure, explain.Error, message, explain.Advice(message)
+				f.What = "cannot start"
 			}
 		}
 	}
@@ -184,20 +197,14 @@ func essential(all []finding) (kept []finding) {
 	return kept
 }
 
-var missingObject = regexp.MustCompile(`(configmap|secret)s? "([^"]+)" not found`)
-
-// missingSource checks whether f is a start failure caused by a missing ConfigMap or Secret. If so, it returns a
-// finding for the missing object.
-func (e *engine) missingSource(p *v1.Pod, f finding) (root finding, found bool) {
-	m := missingObject.FindStringSubmatch(f.Because)
-	if m == nil || f.Reason != explain.StartFailure {
-		return root, false
+// surroundings returns what else may explain the failures of a pod's application.
+func (e *engine) surroundings(p *v1.Pod, own []finding) []finding {
+	i := slices.IndexFunc(own, finding.IsSymptom)
+	if i < 0 {
+		return nil
 	}
-	k, used := configMaps, podspec.ConfigMapNames(p)
-	if m[1] == "secret" {
-		k, used = secrets, podspec.SecretNames(p)
-	}
-	return e.reportedMissing(k, p.Namespace, m[2], "its name in the pod's spec"), slices.Contains(used, m[2])
+	log := strings.Join(own[i].Log, "\n")
+	return slices.Concat(e.resolverMistake(p, log), e.dnsBlockedFor(p, log), e.misspeltKeys(p, own[i].Subject, log), e.staleSources(p, own[i].Severity))
 }
 
 // blockers returns the problems of a pod's node and claims.

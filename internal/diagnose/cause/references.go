@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/proa-project/proa/internal/diagnose/explain"
@@ -101,3 +103,29 @@ func kubectl(verb string, o Resource) string {
 
 // shellSafe matches names that need no quoting. Some kinds, such as roles, allow almost any name.
 var shellSafe = regexp.MustCompile(`^[\w.:-]+$`)
+
+// controllerOf returns the object of this kind that controls o, or nil if there is none or it cannot be read.
+func (k kind[T]) controllerOf(e *engine, o Resource) (controller T) {
+	if owner := metav1.GetControllerOfNoCopy(o); owner != nil && owner.Kind == k.Kind {
+		if found, _ := k.read(e, o.GetNamespace(), indexKey{name: owner.Name}, false); len(found) > 0 {
+			return found[0]
+		}
+	}
+	return controller
+}
+
+func (e *engine) deploymentOf(p *v1.Pod) *appsv1.Deployment {
+	if r := replicaSets.controllerOf(e, p); r != nil {
+		return deployments.controllerOf(e, r)
+	}
+	return nil
+}
+
+// refs lists objects as seen from a namespace.
+func refs[T Resource](objects []T, namespace string) string {
+	var all []string
+	for _, o := range objects {
+		all = append(all, refOf(o).From(namespace))
+	}
+	return explain.Enumerate(all)
+}

@@ -39,6 +39,9 @@ var (
 	statefulSets = kind[*appsv1.StatefulSet]{Group: appsv1.GroupName, Kind: "StatefulSet"}
 
 	apiServices        = kind[Resource]{Group: "apiregistration.k8s.io", Kind: "APIService"}
+	admissionPolicies  = kind[Resource]{Group: admissionv1.GroupName, Kind: "ValidatingAdmissionPolicy"}
+	budgets            = kind[*policyv1.PodDisruptionBudget]{Group: policyv1.GroupName, Kind: "PodDisruptionBudget"}
+	ingresses          = kind[*networkingv1.Ingress]{Group: networkingv1.GroupName, Kind: "Ingress"}
 	clusterRoles       = kind[Resource]{Group: rbacv1.GroupName, Kind: "ClusterRole"}
 	endpointSlices     = kind[*discoveryv1.EndpointSlice]{Group: discoveryv1.GroupName, Kind: "EndpointSlice"}
 	gatewayClasses     = kind[Resource]{Group: gatewayGroup, Kind: "GatewayClass"}
@@ -59,9 +62,8 @@ var surveyed = []schema.GroupKind{
 	deployments.groupKind(), replicaSets.groupKind(), statefulSets.groupKind(), daemonSets.groupKind(), jobs.groupKind(), cronJobs.groupKind(),
 	configMaps.groupKind(), networkPolicies.groupKind(), mutatingWebhooks.groupKind(), validatingWebhooks.groupKind(),
 	{Kind: "ReplicationController"},
-	{Group: networkingv1.GroupName, Kind: "Ingress"},
+	ingresses.groupKind(), budgets.groupKind(),
 	{Group: autoscalingv2.GroupName, Kind: "HorizontalPodAutoscaler"},
-	{Group: policyv1.GroupName, Kind: "PodDisruptionBudget"},
 	{Group: rbacv1.GroupName, Kind: "RoleBinding"},
 	{Group: rbacv1.GroupName, Kind: "ClusterRoleBinding"},
 }
@@ -104,7 +106,7 @@ func (e *engine) rule(o Resource) verdict {
 	case *v1.PersistentVolume:
 		return volume(o)
 	case *v1.Node:
-		return node(o)
+		return e.node(o)
 	case *v1.ResourceQuota:
 		return quota(o)
 	case *admissionv1.MutatingWebhookConfiguration, *admissionv1.ValidatingWebhookConfiguration:

@@ -72,6 +72,8 @@ func (e *engine) missingRequests(h *autoscalingv2.HorizontalPodAutoscaler, targe
 	return nil
 }
 
+const relaxBudget = "set maxUnavailable to at least 1, or minAvailable below the number of replicas"
+
 func (e *engine) disruptionBudget(b *policyv1.PodDisruptionBudget) verdict {
 	status, selector := b.Status, selectorOf(b.Spec.Selector)
 	v := verdict{state: "allows " + explain.Count(int(status.DisruptionsAllowed), "disruption")}
@@ -86,7 +88,7 @@ func (e *engine) disruptionBudget(b *policyv1.PodDisruptionBudget) verdict {
 		v.add(finding{
 			Reason: "NoDisruptionsAllowed", Severity: explain.Warning, What: "never allows an eviction, so it blocks kubectl drain",
 			Because: fmt.Sprintf("it requires %d of %d pods to be available", status.DesiredHealthy, status.ExpectedPods),
-			Remedy:  "set maxUnavailable to at least 1, or minAvailable below the number of replicas",
+			Remedy:  relaxBudget,
 		})
 	default:
 		v.add(follow(e, selected.pods...)...)

@@ -29,10 +29,12 @@ func (e *engine) service(s *v1.Service) (v verdict) {
 		if _, err := netip.ParseAddr(s.Spec.ExternalName); err == nil {
 			v.add(finding{Reason: "ExternalNameIsAddress", Severity: explain.Warning, What: "has an IP address as its externalName, which DNS treats as a name", Remedy: "use a Service without a selector, and an EndpointSlice with the address"})
 		}
+		v.add(e.aliasTarget(s)...)
 	case len(s.Spec.Selector) == 0:
 		v = e.manualEndpoints(s)
 	default:
 		v = e.selectedEndpoints(s)
+		v.add(serviceNotes(s)...)
 	}
 	if s.Spec.Type == v1.ServiceTypeLoadBalancer && len(s.Status.LoadBalancer.Ingress) == 0 {
 		v.add(e.pendingLoadBalancer(s))
@@ -51,6 +53,7 @@ func (e *engine) manualEndpoints(s *v1.Service) verdict {
 			Remedy: "add a selector, or an EndpointSlice with the label " + discoveryv1.LabelServiceName + "=" + s.Name,
 		})
 	}
+	v.add(unmatchedPorts(s, found)...)
 	return v
 }
 
@@ -59,6 +62,10 @@ func (e *engine) selectedEndpoints(s *v1.Service) (v verdict) {
 	selected := e.selectPods(s.Namespace, selector)
 	switch {
 	case selected.nothing:
+		ended, _ := pods.where(e, s.Namespace, func(p *v1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) })
+		if failures := onlyErrors(follow(e, ended...)); len(failures) > 0 {
+			return verdict{"has no endpoints", failures}
+		}
 		return verdict{"has no endpoints", []finding{e.selectsNothing(s.Namespace, selector, explain.Error)}}
 	case len(selected.workloads) > 0:
 		return verdict{"has no endpoints", follow(e, selected.workloads...)}
@@ -71,7 +78,7 @@ func (e *engine) selectedEndpoints(s *v1.Service) (v verdict) {
 			continue
 		}
 		ready++
-		if group := ptr.Deref(metav1.GetControllerOfNoCopy(p), metav1.OwnerReference{UID: p.UID}).UID; !sampled.Has(group) && healthy(p, e.Now) {
+		if group := replicaGroup(p); !sampled.Has(group) && healthy(p, e.Now) {
 			sampled.Insert(group)
 			for _, port := range s.Spec.Ports {
 				v.add(e.targetPort(s, port, p, selected.pods)...)
@@ -81,6 +88,11 @@ func (e *engine) selectedEndpoints(s *v1.Service) (v verdict) {
 	v.state = fmt.Sprintf("has %d of %d pods ready", ready, len(selected.pods))
 	v.add(follow(e, selected.pods...)...)
 	return v
+}
+
+// replicaGroup returns the UID of a pod's controller, or else its own.
+func replicaGroup(p *v1.Pod) types.UID {
+	return ptr.Deref(metav1.GetControllerOfNoCopy(p), metav1.OwnerReference{UID: p.UID}).UID
 }
 
 func resolve(port v1.ServicePort, p *v1.Pod) int32 {
@@ -109,6 +121,14 @@ func (e *engine) targetPort(s *v1.Service, port v1.ServicePort, p *v1.Pod, all [
 		return nil // headless: clients connect to pods directly, and the port is often a placeholder
 	case f.Reason != explain.LoopbackOnly:
 		f.Severity = explain.After(explain.Patience, lastStart(p), e.Now, explain.Error)
+		if other := e.servedByOther(port, p, all); other != nil {
+			f.Reason = "SelectsOtherPods"
+			f.Because += "\nthe selector also matches pod " + other.Name + ", which does listen, so only some connections fail"
+			f.Remedy = "if pod " + p.Name + " is not meant to serve it, narrow the selector or change that pod's labels"
+		}
+		if f.Severity == explain.Progress {
+			f.Remedy = "" // the process may still open the port
+		}
 	}
 	return []finding{f}
 }

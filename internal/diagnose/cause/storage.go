@@ -25,6 +25,9 @@ func (e *engine) claim(c *v1.PersistentVolumeClaim) verdict {
 				v.add(finding{Reason: string(condition.Type), Severity: explain.Warning, What: "could not be changed", Because: condition.Message})
 			}
 		}
+		if has, wants := c.Status.Capacity.Storage(), c.Spec.Resources.Requests.Storage(); has.Cmp(*wants) < 0 {
+			v.add(finding{Reason: "NotExpanded", Severity: explain.Info, What: fmt.Sprintf("has %s of the requested %s, until its driver expands it", has, wants)})
+		}
 	case c.Status.Phase == v1.ClaimLost:
 		v.add(finding{Reason: "ClaimLost", What: "has lost its volume " + c.Spec.VolumeName})
 	case c.Spec.VolumeName != "":

@@ -33,7 +33,13 @@ func (e *engine) deployment(d *appsv1.Deployment) verdict {
 		v.add(f)
 	}
 	v.add(follow(e, slices.DeleteFunc(replicaSets.ownedBy(e, d), func(r *appsv1.ReplicaSet) bool { return ptr.Deref(r.Spec.Replicas, 1) == 0 })...)...)
-	if len(v.findings) == 0 && min(status.AvailableReplicas, status.UpdatedReplicas) < want {
+	for i := range v.findings {
+		if f := &v.findings[i]; f.Reason == reasonQuotaExceeded && surging(d) {
+			f.Remedy = "raise the quota, or change " + refOf(d).String() + ", because " + replaceFirst
+		}
+	}
+	unfinished := min(status.AvailableReplicas, status.UpdatedReplicas) < want || status.Replicas > status.UpdatedReplicas
+	if onlyNotes(v.findings) && (unfinished || status.ObservedGeneration < d.Generation) {
 		v.add(e.rolloutConditions(d)...)
 	}
 	return v
@@ -43,6 +49,9 @@ func (e *engine) deployment(d *appsv1.Deployment) verdict {
 // no problem was found in the Deployment's ReplicaSets.
 func (e *engine) rolloutConditions(d *appsv1.Deployment) []finding {
 	f := finding{Reason: "RollingOut", Severity: explain.Progress, What: "is waiting for its pods to become available"}
+	if d.Spec.MinReadySeconds > 0 {
+		f.Because = fmt.Sprintf("each must be ready for %d seconds (minReadySeconds)", d.Spec.MinReadySeconds)
+	}
 	for _, c := range d.Status.Conditions {
 		switch {
 		case c.Type == appsv1.DeploymentReplicaFailure && c.Status == v1.ConditionTrue, c.Reason == "ReplicaSetCreateError":
@@ -78,6 +87,7 @@ func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict
 		v.add(e.rejection(o.GetNamespace(), cmp.Or(e.failedCreate(o, owned), failure))...)
 	}
 	v.add(follow(e, active...)...)
+	v.add(e.recentEviction(owned)...)
 	if ready >= want || hasError(v.findings) {
 		return v
 	}
@@ -86,11 +96,32 @@ func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict
 	if i := slices.IndexFunc(owned, finished); i >= 0 && e.Now.Sub(created(owned[i])) < time.Minute {
 		v.add(follow(e, owned[i])...)
 	}
-	if len(v.findings) == 0 {
+	if i := slices.IndexFunc(v.findings, func(f finding) bool { return f.Reason == explain.SchedulingGated }); i >= 0 {
+		v.findings[i].Severity = explain.Progress
+	}
+	if onlyNotes(v.findings) {
 		v.add(finding{Reason: explain.Waiting, Severity: explain.Progress, What: v.state})
 	}
 	return v
 }
+
+// recentEviction reports an evicted pod until its replacement has outlived it. The pods must be sorted newest first.
+func (e *engine) recentEviction(owned []*v1.Pod) []finding {
+	i := slices.IndexFunc(owned, finished)
+	if i < 1 || owned[i].Status.Reason != "Evicted" {
+		return nil
+	}
+	replaced := created(owned[0])
+	if lifetime := replaced.Sub(created(owned[i])); lifetime > time.Hour || e.Now.Sub(replaced) > 2*lifetime+time.Minute {
+		return nil
+	}
+	return follow(e, owned[i])
+}
+
+var (
+	manualUpdate = finding{Reason: "ManualUpdate", Severity: explain.Info, What: "keeps pods of an earlier template, as its updateStrategy specifies"}
+	rollingOut   = finding{Reason: "RollingOut", Severity: explain.Progress, What: "is rolling out its template"}
+)
 
 // failedCreate returns the message of a controller's latest FailedCreate event, unless the controller has created a pod
 // since. The owned pods must be sorted newest first.
@@ -112,9 +143,9 @@ func (e *engine) statefulSet(s *appsv1.StatefulSet) verdict {
 }
 
 // outdatedPods explains why a StatefulSet does not replace the pods of an earlier template.
-func (e *engine) outdatedPods(s *appsv1.StatefulSet) []finding {
+func (e *engine) outdatedPods(s *appsv1.StatefulSet) (found []finding) {
 	if s.Status.ObservedGeneration != s.Generation {
-		return nil
+		return []finding{rollingOut}
 	}
 	strategy := s.Spec.UpdateStrategy
 	partitioned := strategy.RollingUpdate != nil && ptr.Deref(strategy.RollingUpdate.Partition, 0) > 0
@@ -122,21 +153,23 @@ func (e *engine) outdatedPods(s *appsv1.StatefulSet) []finding {
 		switch {
 		case p.Labels[appsv1.StatefulSetRevisionLabel] == s.Status.UpdateRevision || p.DeletionTimestamp != nil:
 		case partitioned || strategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
-			return []finding{{Reason: "ManualUpdate", Severity: explain.Info, What: "keeps pods of an earlier template, as its updateStrategy specifies"}}
+			return []finding{manualUpdate}
 		case !isReady(p) && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement && hasError(follow(e, p)):
 			return []finding{{
 				Reason: "RolloutBlocked", What: "does not roll out its template",
 				Because: "pod " + p.Name + " has an earlier template, and an ordered update waits until it is ready",
 				Remedy:  "if the new template fixes the pod, replace it: " + kubectl("delete", p),
 			}}
+		default:
+			found = []finding{rollingOut}
 		}
 	}
-	return nil
+	return found
 }
 
 func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
 	if d.Status.DesiredNumberScheduled > 0 {
-		return e.replicas(d, d.Status.NumberReady, d.Status.DesiredNumberScheduled, "")
+		return e.scheduledDaemonSet(d)
 	}
 	spec := &d.Spec.Template.Spec
 	f := finding{Reason: "NoEligibleNodes", Severity: e.settled(d, explain.Warning), What: "runs on no node"}
@@ -146,9 +179,25 @@ func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
 	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows):
 		f.Severity, f.Because = explain.Info, "it is for Windows nodes"
 	case known && len(eligible) == 0:
-		f.Severity, f.Because, f.Remedy = explain.Warning, unmatchedNodes(spec), labelANode
+		f.Severity, f.Because, f.Remedy = explain.Warning, e.unmatchedNodes(spec), labelANode
 	case taints != "":
 		f.Because = "its template does not tolerate " + taints
+		f.Remedy = "if it should run there, add a toleration"
 	}
 	return verdict{"has no pods", []finding{f}}
+}
+
+func (e *engine) scheduledDaemonSet(d *appsv1.DaemonSet) verdict {
+	want, spec := d.Status.DesiredNumberScheduled, &d.Spec.Template.Spec
+	v := e.replicas(d, d.Status.NumberReady, want, "")
+	switch outdated := d.Status.UpdatedNumberScheduled < want; {
+	case outdated && d.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType:
+		v.add(manualUpdate)
+	case onlyNotes(v.findings) && (outdated || d.Status.ObservedGeneration < d.Generation):
+		v.add(rollingOut)
+	}
+	if eligible, _ := e.eligibleNodes(spec); len(eligible) > int(want) && blockingTaints(spec, eligible) != "" {
+		v.add(finding{Reason: "SkipsNodes", Severity: explain.Info, What: "does not run on every node", Because: "its template does not tolerate " + blockingTaints(spec, eligible)})
+	}
+	return v
 }

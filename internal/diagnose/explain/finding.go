@@ -20,7 +20,8 @@ type Finding struct {
 	Until    time.Time `json:"until,omitzero"`
 	Log      []string  `json:"log,omitempty"` // the container's last log lines
 	Remedy   string    `json:"remedy,omitempty"`
-	Affects  []Effect  `json:"affects,omitempty"` // affected objects, direct dependents first
+	Manifest string    `json:"manifest,omitempty"` // YAML that applies the remedy
+	Affects  []Effect  `json:"affects,omitempty"`  // affected objects, direct dependents first
 }
 
 // IsProblem reports whether the finding is an error or a warning.

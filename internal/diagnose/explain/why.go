@@ -113,7 +113,7 @@ func (f Finding) write(w io.Writer, s Style, now time.Time, namespace string) {
 		times = append(times, "since "+Duration(now.Sub(f.Since))+" ago")
 	}
 	if f.Severity == Error && !f.Until.IsZero() { // Since is only the start of this back-off
-		times = []string{"next attempt in " + Duration(f.Until.Sub(now))}
+		times = []string{"back-off, next attempt in " + Duration(f.Until.Sub(now))}
 	}
 	if len(times) > 0 {
 		line += s.paint(dim, " ("+strings.Join(times, ", ")+")")
@@ -127,6 +127,9 @@ func (f Finding) write(w io.Writer, s Style, now time.Time, namespace string) {
 	}
 	if f.Remedy != "" {
 		fmt.Fprintln(w, "    "+s.paint(green, s.arrow()+" "+indented(f.Remedy)))
+	}
+	if f.Manifest != "" { // not indented, so that it can be pasted
+		fmt.Fprintln(w, printable.Block(strings.TrimRight(f.Manifest, "\n")))
 	}
 }
 

@@ -1,0 +1,149 @@
+package cause
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// keysOf returns the keys of a ConfigMap or Secret, each with the last time at which it may have been written. It
+// takes them from the managed fields, so that no value is read. The result is empty if those were cleared.
+func keysOf(o Resource) map[string]time.Time {
+	keys := map[string]time.Time{}
+	for _, entry := range o.GetManagedFields() {
+		var fields map[string]map[string]any
+		if data, err := json.Marshal(entry.FieldsV1); err != nil || entry.Time == nil || json.Unmarshal(data, &fields) != nil {
+			continue
+		}
+		for _, section := range []string{"f:data", "f:binaryData", "f:stringData"} {
+			for field := range fields[section] {
+				// Managers share a key only while they agree on its value, so the earliest of them has written it.
+				if key, is := strings.CutPrefix(field, "f:"); is && (keys[key].IsZero() || entry.Time.Time.Before(keys[key])) {
+					keys[key] = entry.Time.Time
+				}
+			}
+		}
+	}
+	return keys
+}
+
+// keys is like keysOf, but returns nil if the object is missing or cannot be read.
+func (e *engine) keys(ref explain.Ref) map[string]time.Time {
+	if found, _ := (kind[Resource]{Kind: ref.Kind}).read(e, ref.Namespace, indexKey{name: ref.Name}, false); len(found) > 0 {
+		return keysOf(found[0])
+	}
+	return nil
+}
+
+// missingSource returns a finding for the ConfigMap or Secret whose absence, or missing key, is the start failure f.
+func (e *engine) missingSource(p *v1.Pod, f finding) (root finding, found bool) {
+	s, found := explain.MissingSource(p, f)
+	switch {
+	case !found:
+		return root, false
+	case s.Key == "":
+		return e.reportedMissing(kind[Resource]{Kind: s.Object.Kind}, p.Namespace, s.Object.Name, "its name in the pod's spec"), true
+	}
+	if _, exists := e.keys(s.Object)[s.Key]; exists {
+		return retrying(s.Object, "has the key "+s.Key+" now"), true
+	}
+	return e.missingKey(s, "add the key "+s.Key+", or correct it in the pod's spec"), true
+}
+
+func (e *engine) missingKey(s explain.Source, remedy string) finding {
+	f := finding{Object: s.Object, Reason: "MissingKey", Severity: explain.Error, What: "has no key " + s.Key, Remedy: remedy}
+	if similar := e.similarKeys(s); len(similar) > 0 {
+		f.Because = "a similar key exists: " + explain.Enumerate(similar)
+	} else if keys := e.keys(s.Object); len(keys) > 0 {
+		f.Because = "its keys are: " + explain.Enumerate(slices.Sorted(maps.Keys(keys)))
+	}
+	return f
+}
+
+func (e *engine) similarKeys(s explain.Source) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.keys(s.Object))), func(key string) bool {
+		return !explain.Similar(strings.ToLower(key), strings.ToLower(s.Key))
+	})
+}
+
+// misspeltKeys reports an envFrom source that almost has a variable which the container's log misses.
+func (e *engine) misspeltKeys(p *v1.Pod, container, log string) (found []finding) {
+	for _, s := range copiedAtStart(p, container) {
+		for _, name := range explain.UnsetVariables(log) {
+			wanted := explain.Source{Object: s.Object, Key: name}
+			if similar := e.similarKeys(wanted); s.Key == "" && len(similar) > 0 && !slices.Contains(similar, name) {
+				found = append(found, e.missingKey(wanted, "envFrom uses the keys as variable names: rename the key to "+name))
+			}
+		}
+	}
+	return found
+}
+
+// copiedAtStart returns the sources that a container reads only when it starts: its variables and subPath mounts.
+func copiedAtStart(p *v1.Pod, container string) (sources []explain.Source) {
+	all := slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
+	i := slices.IndexFunc(all, func(c v1.Container) bool { return c.Name == container })
+	if i < 0 {
+		return nil
+	}
+	add := func(ref explain.Ref, key string) { sources = append(sources, explain.Source{Object: ref, Key: key}) }
+	for _, from := range all[i].EnvFrom {
+		if r := from.ConfigMapRef; r != nil {
+			add(configMaps.ref(p.Namespace, r.Name), "")
+		} else if r := from.SecretRef; r != nil {
+			add(secrets.ref(p.Namespace, r.Name), "")
+		}
+	}
+	for _, variable := range all[i].Env {
+		from := ptr.Deref(variable.ValueFrom, v1.EnvVarSource{})
+		if r := from.ConfigMapKeyRef; r != nil {
+			add(configMaps.ref(p.Namespace, r.Name), r.Key)
+		} else if r := from.SecretKeyRef; r != nil {
+			add(secrets.ref(p.Namespace, r.Name), r.Key)
+		}
+	}
+	for _, m := range all[i].VolumeMounts {
+		if ref := explain.VolumeSource(p, m.Name); ref.Name != "" && m.SubPath != "" {
+			add(ref, m.SubPath)
+		}
+	}
+	return sources
+}
+
+// staleSources reports the ConfigMaps and Secrets that changed after a running container had copied them.
+func (e *engine) staleSources(p *v1.Pod, severity explain.Severity) (found []finding) {
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		if c.State.Running == nil {
+			continue
+		}
+		for _, s := range copiedAtStart(p, c.Name) {
+			var changed time.Time
+			for key, written := range e.keys(s.Object) {
+				if (s.Key == "" || s.Key == key) && written.After(changed) {
+					changed = written
+				}
+			}
+			if changed.After(c.State.Running.StartedAt.Time) {
+				found = append(found, finding{
+					Object: s.Object, Reason: "ChangedAfterStart", Severity: severity, What: "changed after container " + c.Name + " started", Since: changed,
+					Because: "variables and subPath mounts keep the values that they had at the start", Remedy: "to apply the change, " + e.restartAdvice(p),
+				})
+			}
+		}
+	}
+	return e.merge(found)
+}
+
+func (e *engine) restartAdvice(p *v1.Pod) string {
+	if d := e.deploymentOf(p); d != nil {
+		return "run " + kubectl("rollout restart", d)
+	}
+	return "recreate the pod"
+}
