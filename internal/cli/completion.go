@@ -17,6 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/diagnose/why"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
@@ -38,7 +39,9 @@ func addCompletions(cmd *cobra.Command, selected *selection) {
 	case !cmd.HasParent():
 		flags[nameFlag] = completeClusters
 	case hasTrait(cmd, takesPod):
-		cmd.ValidArgsFunction, flags["from"], flags["to"] = firstArgument(pods), pods, pods
+		cmd.ValidArgsFunction = firstArgument(pods)
+	case hasTrait(cmd, takesObject):
+		cmd.ValidArgsFunction, flags["from"], flags["to"] = selected.completeFrom(objectCompletions), pods, pods
 	case hasTrait(cmd, takesImages):
 		cmd.ValidArgsFunction = selected.completeFrom(selected.imageCompletions)
 	case hasTrait(cmd, takesLocalNodes):
@@ -76,11 +79,12 @@ func firstArgument(complete cobra.CompletionFunc) cobra.CompletionFunc {
 type completionQuery struct {
 	*connect.Cluster
 	namespace, typed string
+	args             []string // those before the typed one
 }
 
 // completeFrom returns a completion function that calls list on the selected cluster. Errors yield no candidates.
 func (s *selection) completeFrom(list func(context.Context, completionQuery) ([]string, error)) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		s.cmd = cmd
 		cmd.SetErr(io.Discard)
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
@@ -89,10 +93,19 @@ func (s *selection) completeFrom(list func(context.Context, completionQuery) ([]
 		namespace, _ := cmd.Flags().GetString("namespace")
 		var names []string
 		if access, err := openAccess(ctx, s.find, file); err == nil && access.API != nil {
-			names, _ = list(ctx, completionQuery{access, cmp.Or(namespace, metav1.NamespaceDefault), typed})
+			names, _ = list(ctx, completionQuery{access, cmp.Or(namespace, metav1.NamespaceDefault), typed, args})
 		}
 		return offer(names, typed)
 	}
+}
+
+func objectCompletions(ctx context.Context, q completionQuery) ([]string, error) {
+	names, err := why.Completions(ctx, q.Cluster, q.namespace, q.args, q.typed)
+	if len(q.args) > 0 {
+		return names, err
+	}
+	pods, err := podCompletions(ctx, q)
+	return append(names, pods...), err
 }
 
 func podCompletions(ctx context.Context, q completionQuery) (names []string, err error) {

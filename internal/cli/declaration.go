@@ -47,6 +47,7 @@ const (
 	pullsImages trait = "pulls images"
 
 	// The kinds of operands, for shell completion.
+	takesObject     trait = "takes an object"
 	takesPod        trait = "takes a pod"
 	takesImages     trait = "takes images"
 	takesLocalNodes trait = "takes local nodes"

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"io"
 	"math"
 	"time"
@@ -21,6 +22,7 @@ const affectedShown = 5
 func newWhy(findCluster clusterFinder) *cobra.Command {
 	var namespace, from, to, kubeconfig string
 	var format output
+	var wait time.Duration
 	var all, everywhere bool
 	cmd := &cobra.Command{
 		Use:   "why [POD | KIND[/NAME]] | --from POD --to POD[:PORT]",
@@ -32,16 +34,23 @@ the cause. Kinds are written as for kubectl; a kind alone covers all its objects
 For a pod, also show the node's recent decisions with their reasons. This works for
 pods that were deleted within the last hour, too. POD may be NAMESPACE/NAME.
 
+With --wait, return as soon as nothing is wrong or in progress. If that time passes
+first, print the causes and exit with code 1.
+
 With --from and --to, show which NetworkPolicies allow or deny a connection. Either
 end may be an IP address.`,
 		Example: `  proa why
   proa why deploy/shop
   proa why svc db -n shop
   proa why web
+  proa why -n shop --wait 2m
   proa why --from web --to shop/db:5432
   proa why --from 192.0.2.7 --to web:53/udp`,
-		Annotations: declare(reads, needsCredentials, takesPod),
+		Annotations: declare(reads, needsCredentials, takesObject),
 		Args: func(cmd *cobra.Command, args []string) error {
+			if wait < 0 {
+				return errors.New("--wait must not be negative")
+			}
 			if from != "" || to != "" {
 				return cobra.NoArgs(cmd, args)
 			}
@@ -63,6 +72,13 @@ end may be an IP address.`,
 			if cmd.Flags().Changed("namespace") && !everywhere {
 				q.Namespace = namespace
 			}
+			if cmd.Flags().Changed("wait") {
+				last, err := why.Wait(cmd.Context(), access, q, wait)
+				if last == nil {
+					return err
+				}
+				return errors.Join(printResult(cmd.OutOrStdout(), *last, format, all), err)
+			}
 			answer, err := why.Ask(cmd.Context(), access, q)
 			if err != nil {
 				return err
@@ -78,6 +94,8 @@ end may be an IP address.`,
 	f.BoolVarP(&all, "all", "a", false, "show all recorded decisions and affected objects")
 	f.StringVar(&from, "from", "", "source of the connection: a pod or IP address")
 	f.StringVar(&to, "to", "", "destination of the connection: a pod or IP address, with an optional port")
+	f.DurationVar(&wait, "wait", 0, "wait up to this long until nothing is wrong or in progress, and fail otherwise")
+	cmd.MarkFlagsMutuallyExclusive("wait", "from")
 	cmd.MarkFlagsRequiredTogether("from", "to")
 	return cmd
 }

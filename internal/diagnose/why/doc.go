@@ -2,6 +2,8 @@
 // cause and explain derive the findings and render them.
 //
 //	query.go     resolves a command's arguments to objects
+//	complete.go  completes those arguments in a shell
+//	wait.go      repeats a query until nothing is wrong
 //	catalog.go   API discovery and reads
 //	session.go   the loop that fetches the data that package cause requests
 //	pod.go       reports for current and recently deleted pods

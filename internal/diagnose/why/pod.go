@@ -57,7 +57,7 @@ func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report
 	for _, report := range reports {
 		report.Find()
 	}
-	if len(current.Findings) == 0 || current.Pod == nil {
+	if current.Pod == nil {
 		return
 	}
 	ctx, cancel = context.WithTimeout(ctx, connect.Timeout)

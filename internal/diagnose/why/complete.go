@@ -1,0 +1,38 @@
+package why
+
+import (
+	"context"
+	"strings"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+)
+
+// Completions returns candidates for a partly typed KIND, KIND/NAME, or NAME after the argument KIND.
+func Completions(ctx context.Context, cluster *connect.Cluster, namespace string, args []string, typed string) (words []string, err error) {
+	if len(args) > 1 || len(args) == 0 && typed == "" { // all kinds would bury the pods
+		return nil, nil
+	}
+	s, err := newSession(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	kind, _, qualified := strings.Cut(typed, "/")
+	prefix := kind + "/"
+	if len(args) == 1 {
+		kind, prefix = args[0], ""
+	} else if !qualified {
+		for _, r := range s.catalog {
+			words = append(words, r.Name)
+		}
+		return words, nil
+	}
+	r := s.catalog.find(kind)
+	if r == nil {
+		return nil, nil
+	}
+	objects, err := s.read(ctx, r, namespace, "")
+	for _, o := range objects {
+		words = append(words, prefix+o.GetName())
+	}
+	return words, err
+}
