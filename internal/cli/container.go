@@ -1,15 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
-	"io"
 	"os"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/cluster/container"
 	"github.com/proa-project/proa/internal/cluster/datadir"
@@ -30,11 +29,11 @@ func newContainerInit() *cobra.Command {
 			if !serves {
 				return syscall.Exec(self, command, os.Environ())
 			}
-			l, err := layout.For(dataDirIn(args))
-			if err != nil {
+			if err := errors.Join(container.TrustVolumes(), container.Prepare()); err != nil {
 				return err
 			}
-			if err := errors.Join(container.TrustVolumes(), container.Prepare()); err != nil {
+			l, err := layout.For(dataDirIn(args))
+			if err != nil {
 				return err
 			}
 			return container.Init{
@@ -61,15 +60,12 @@ func containerCommand(args []string) (command []string, serves bool) {
 
 // dataDirIn returns the data directory that the arguments of a command select.
 func dataDirIn(args []string) string {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.ParseErrorsAllowlist.UnknownFlags = true
-	flags.SetOutput(io.Discard)
-	dir := flags.String("data-dir", layout.DefaultData, "")
-	name := flags.String(nameFlag, os.Getenv(datadir.NameEnv), "")
-	flags.StringVar(name, clusterFlag, *name, "")
-	_ = flags.Parse(args) // the command itself reports invalid flags
-	if datadir.CheckName(*name) == nil && !flags.Changed(dataDirFlag) {
-		*dir, _ = datadir.Named(*name)
+	flags := serverFlagsIn(args)
+	_, _ = serverFile(flags, ".") // sets the flags; the command itself reports an invalid file
+	value := func(flag string) string { return flags.Lookup(flag).Value.String() }
+	dir := cmp.Or(value(dataDirFlag), layout.DefaultData)
+	if name := cmp.Or(value(nameFlag), value(clusterFlag), os.Getenv(datadir.NameEnv)); datadir.CheckName(name) == nil && !flags.Changed(dataDirFlag) {
+		dir, _ = datadir.Named(name)
 	}
-	return *dir
+	return dir
 }

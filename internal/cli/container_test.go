@@ -6,6 +6,7 @@ import (
 )
 
 func TestContainerArgumentsSelectAForegroundCommand(t *testing.T) {
+	file := settingsFile(t, "data-dir: /f")
 	for _, c := range []struct {
 		args, want, data string
 		serves           bool
@@ -13,6 +14,8 @@ func TestContainerArgumentsSelectAForegroundCommand(t *testing.T) {
 		{"", "server", "/var/lib/proa", true},
 		{"--max-pods 5 --data-dir /d", "server --max-pods 5 --data-dir /d", "/d", true},
 		{"up --data-dir=/d", "server --data-dir=/d", "/d", true},
+		{"-f " + file, "server -f " + file, "/f", true},
+		{"--data-dir=/d -f " + file, "server --data-dir=/d -f " + file, "/d", true},
 		{"agent", "agent", "/var/lib/proa", true},
 		{"server --help", "server --help", "/var/lib/proa", false},
 		{"--version", "--version", "/var/lib/proa", false},

@@ -24,6 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/nodeconfig"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/process"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -153,12 +154,15 @@ func checkControlPlane(ctx context.Context, c config.Config) error {
 
 // checkRestart returns an error if the running server would not start again, as after a mistake in one of its files.
 func checkRestart(ctx context.Context, l layout.Layout) error {
-	if host.Owner(l) == 0 {
+	pid := host.Owner(l)
+	if pid == 0 {
 		return nil
 	}
 	values, _ := lifecycle.Settings(ctx, l) // a restart does not need the saved settings
-	s, err := settings.Resolve(values.Only(settings.Saved.Has))
-	if err == nil {
+	dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
+	fromFile, fileErr := serverFile(serverFlagsIn(process.Arguments(pid)), dir)
+	s, err := settings.Resolve(values.Only(settings.Saved.Has).With(fromFile))
+	if err = cmp.Or(fileErr, err); err == nil {
 		err = checkStart(ctx, config.Config{Settings: s, Layout: l})
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ func readRequest(cmd *cobra.Command) (r request, err error) {
 		return r, err
 	}
 	if flags.Changed(fileFlag) {
-		fromFile, err := r.readFile(cmd)
+		fromFile, err := r.readFile(flags, cmd.InOrStdin())
 		if err != nil {
 			return r, err
 		}
@@ -79,12 +79,12 @@ func checkReset(names []string) error {
 
 // readFile returns the settings in proa.yaml. It also sets their flags, from which the cluster is selected. If the
 // command line already selects a cluster, the keys that select one are ignored.
-func (r request) readFile(cmd *cobra.Command) (settings.Values, error) {
-	f, err := readSettingsFile(r.file, cmd.InOrStdin())
+func (r request) readFile(flags *pflag.FlagSet, stdin io.Reader) (settings.Values, error) {
+	f, err := readSettingsFile(r.file, stdin)
 	if err != nil {
 		return nil, err
 	}
-	selected := slices.ContainsFunc(selectingFlags, cmd.Flags().Changed)
+	selected := slices.ContainsFunc(selectingFlags, flags.Changed)
 	applies := func(name string) bool {
 		return !r.values.Has(name) && (!selected || !slices.Contains(selectingFlags, name))
 	}
@@ -93,7 +93,7 @@ func (r request) readFile(cmd *cobra.Command) (settings.Values, error) {
 		return nil, err
 	}
 	values = values.Only(applies)
-	return values, values.Fill(cmd.Flags())
+	return values, values.Fill(flags)
 }
 
 func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {

@@ -59,11 +59,14 @@ func TestRestartKeepsPodsFlagsAndEnvironment(t *testing.T) {
 		return code == 0
 	})
 
-	// A failed restart prints the command with the flags, and that works.
 	settings := filepath.Join(c.Data, "kubelet.yaml")
 	if err := os.WriteFile(settings, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	s.contains(proa(false, "restart"), "the server was left running")
+
+	// A failed restart prints the command with the flags, and that works.
+	writeUnstartable(t, settings)
 	_, command, _ := strings.Cut(proa(false, "restart"), "then run: ")
 	s.contains(command, "--max-pods=17")
 	s.contains(proa(false, "restart"), "is not running", " up --data-dir "+c.Data)

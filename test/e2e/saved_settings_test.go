@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/test/cluster"
 )
 
@@ -58,6 +61,9 @@ registries:
 	up(t, c)
 	proa(true, "up")
 	s.contains(proa(false, "up --node-name=other"), "Nothing was changed")
+	for _, wrong := range []string{"--controllers=jobs", "--config=" + file, "--audit-policy-file=" + file} {
+		proa(false, "up "+wrong)
+	}
 	if serverPID() != first {
 		t.Error("the server was restarted without a change")
 	}
@@ -66,7 +72,9 @@ registries:
 	hasCapacity("18")
 	before := proa(true, "settings")
 	s.contains(before, "max-pods: 18")
-	s.contains(proa(false, "up --max-pods=19 --pod-mtu=1400 --reset=registries --audit-policy-file="+file), "is running with its previous settings")
+	unstartable := filepath.Join(filepath.Dir(file), "kubelet.yaml")
+	writeUnstartable(t, unstartable)
+	s.contains(proa(false, "up --max-pods=19 --pod-mtu=1400 --reset=registries --config="+unstartable), "is running with its previous settings")
 	_, takenPort, _ := strings.Cut(registry.Host, ":")
 	s.contains(proa(false, "up --registry="+takenPort), "the registry is not available")
 	if after := proa(true, "settings"); after != before {
@@ -84,4 +92,59 @@ registries:
 	s.contains(read(fmt.Sprint("/proc/", serverPID()), "cmdline"), "--max-pods=18")
 	s.contains(proa(true, "up --reset=max-pods"), "No longer using --max-pods=18")
 	hasCapacity("110")
+}
+
+// writeUnstartable writes a valid KubeletConfiguration with which a node fails to start, because its port is in use.
+func writeUnstartable(t *testing.T, path string) {
+	t.Helper()
+	_, port, _ := strings.Cut(registry.Host, ":")
+	if err := os.WriteFile(path, []byte("{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, port: "+port+"}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestServerAppliesAFileAndSettingsRecreateIt(t *testing.T) {
+	c, err := cluster.New(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &session{T: t, cluster: c, namespace: "default"}
+	file, kubeconfig := filepath.Join(filepath.Dir(c.Data), "proa.yaml"), filepath.Join(filepath.Dir(c.Data), "ready")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(fmt.Sprintf(`{apiVersion: proa.dev/v1alpha1, kind: Cluster, api-port: %d, nodes: 2, max-pods: 17, kubeconfig: ready,
+pod-manifest-path: manifests, eviction-hard: memory.available<100Mi,
+images: ["%s/team/app:1"], registries: {"%[2]s": {username: user, password: secret}}}`, c.Port, private.Host))
+	server := exec.Command(c.Binary, "server", "-f", file, "--data-dir", c.Data)
+	server.Env = append(os.Environ(), "PROA_IMAGE_CACHE=off")
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = server.Wait() }()
+	t.Cleanup(func() {
+		if err := c.Down(context.Background(), true); err != nil {
+			t.Error(err)
+		}
+	})
+	s.until("the server is ready", func() bool { return fspath.Exists(kubeconfig) })
+	s.contains(s.kubectl("get", "nodes", "-o=jsonpath={..capacity.pods}"), "17 17")
+	s.contains(s.proa(c, "image ls"), "team/app")
+	if shown := s.proa(c, "settings"); strings.Contains(shown, "password") || !strings.Contains(shown, private.Host) {
+		t.Errorf("want the registry without its credentials:\n%s", shown)
+	}
+	printed := s.proa(c, "settings --show-secrets")
+	write(printed + "controllers: jobs\n")
+	s.proaFails(c, "restart", "the server was left running", "unknown controller")
+
+	write(printed)
+	s.proa(c, "down --purge")
+	s.proa(c, "up --service=false -f "+file)
+	s.contains(s.kubectl("get", "nodes", "-o=jsonpath={..capacity.pods}"), "17 17")
+	s.proa(c, "image pull "+private.Host+"/team/app:1")
+	if again := s.proa(c, "settings --show-secrets"); again != printed {
+		t.Errorf("the new cluster has\n%s\nthe old one had\n%s", again, printed)
+	}
 }
