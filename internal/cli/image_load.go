@@ -5,11 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
-	"strings"
 
-	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/rootless"
@@ -17,7 +13,6 @@ import (
 	"github.com/proa-project/proa/internal/cluster/usersession"
 	"github.com/proa-project/proa/internal/runtime/engine"
 	"github.com/proa-project/proa/internal/runtime/images"
-	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -41,7 +36,7 @@ Archives are accepted too, as by "proa image import".`,
 			err = errors.New("--name works with a single image")
 		}
 		for i := 0; err == nil && i < len(args); i++ {
-			if *only == "" && isArchive(args[i]) {
+			if *only == "" && engine.IsArchive(args[i]) {
 				err = stores.importFile(cmd, args[i], *opts)
 			} else {
 				err = stores.load(cmd, engines, args[i], *opts)
@@ -50,16 +45,6 @@ Archives are accepted too, as by "proa image import".`,
 		return err
 	}
 	return cmd
-}
-
-// isArchive reports whether arg is the path of an image archive or OCI layout, rather than an image name. An executable
-// or ordinary directory with that name is ignored, because projects often name these after their image.
-func isArchive(arg string) bool {
-	if arg == "-" || strings.IndexAny(arg, "./") == 0 || slices.Contains([]string{".tar", ".tgz", ".gz", ".zst"}, filepath.Ext(arg)) {
-		return true
-	}
-	info, err := os.Stat(arg)
-	return err == nil && info.Mode()&0o111 == 0 || fspath.Exists(filepath.Join(arg, ocispec.ImageLayoutFile))
 }
 
 // callersEngines returns the container engines to search for an image. Under sudo, each engine is first tried as the
@@ -92,8 +77,8 @@ func (s *imageStores) load(cmd *cobra.Command, engines []engine.Engine, name str
 		return err
 	}
 	if len(opts.Names) == 0 {
-		if id := strings.TrimPrefix(name, "sha256:"); len(id) > 3 && strings.HasPrefix(found.ID, id) || strings.Contains(name, "@") {
-			return fmt.Errorf("%s is an ID or a digest: add --name NAME:TAG for pods to use", name)
+		if err := found.CheckName(name); err != nil {
+			return err
 		}
 		opts.Names = []string{name}
 	}

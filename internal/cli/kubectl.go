@@ -7,22 +7,14 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/signal"
-	"slices"
 	"strconv"
-	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
-	"k8s.io/component-base/cli"
-	componentversion "k8s.io/component-base/version"
-	kubectlcmd "k8s.io/kubectl/pkg/cmd"
 
-	_ "github.com/proa-project/proa/internal/cli/language" // skips kubectl's English message catalog
+	"github.com/proa-project/proa/internal/cli/kubectl"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -48,7 +40,7 @@ and $PROA_CLUSTER take precedence over $KUBECONFIG.`,
 					return err
 				}
 			}
-			if code := kubectl(args); code != 0 {
+			if code := kubectl.Run(args); code != 0 {
 				return process.ExitCode(code)
 			}
 			return nil
@@ -59,7 +51,7 @@ and $PROA_CLUSTER take precedence over $KUBECONFIG.`,
 // useCluster points kubectl at the selected cluster and returns the updated kubectl arguments. It ignores errors if the
 // kubectl command needs no cluster.
 func useCluster(cmd *cobra.Command, findCluster clusterFinder, args []string) ([]string, error) {
-	optional := needsNoCluster(args)
+	optional := kubectl.NeedsNoCluster(args)
 	if optional {
 		cmd.SetErr(io.Discard) // suppress the notice about which cluster was selected
 	}
@@ -94,38 +86,4 @@ func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
 	}
 	fmt.Fprintf(os.Stderr, "The local server is down; using %s\n", other)
 	return append([]string{"--server=https://" + other, "--tls-server-name=" + join.ServerName}, args...)
-}
-
-// needsNoCluster reports whether kubectl can run without the cluster's kubeconfig, either because the command is
-// client-only or because the arguments specify another server.
-func needsNoCluster(args []string) bool {
-	for i, arg := range args {
-		if arg == "--" {
-			break
-		}
-		name, _, _ := strings.Cut(arg, "=")
-		if slices.Contains([]string{"--kubeconfig", "--server", "-s", "--client", "--help", "-h", "--local"}, name) {
-			return true
-		}
-		if i == 0 && slices.Contains([]string{"config", "completion", "help", "kustomize", "options", "plugin", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}, arg) {
-			return true
-		}
-	}
-	return len(args) == 0
-}
-
-// kubectl runs the built-in kubectl in this process and returns its exit code.
-func kubectl(args []string) int {
-	// kubectl's commands rely on the default signal handling; port-forward, for example, ignores the context.
-	signal.Reset(os.Interrupt, syscall.SIGTERM)
-	os.Args = append([]string{"kubectl"}, args...)
-	if !strings.HasPrefix(componentversion.Get().GitVersion, version.Kubernetes) {
-		// This binary was built without the Makefile's linker flags. `kubectl version` cannot parse the library's
-		// placeholder version, so set a valid one.
-		_ = componentversion.SetDynamicVersion("v0.0.0-master+proa")
-	}
-	command := kubectlcmd.NewDefaultKubectlCommand()
-	checkCopies(command, os.Stderr)
-	command.SetArgs(args)
-	return cli.Run(command)
 }

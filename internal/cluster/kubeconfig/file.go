@@ -137,6 +137,9 @@ func makeDir(dir string, owner Owner) error {
 	} else if err != nil {
 		return err
 	}
+	if owner == (Owner{os.Geteuid(), os.Getegid()}) { // always so on Windows, which has no chown
+		return nil
+	}
 	return os.Lchown(dir, owner.UID, owner.GID)
 }
 

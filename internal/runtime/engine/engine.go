@@ -72,10 +72,7 @@ func (i Image) Save(ctx context.Context) (io.ReadCloser, error) {
 	defer w.Close()
 	cmd, explain := i.command(ctx, "image", "save", "--", i.ID)
 	cmd.Stdout = w
-	if attr := cmd.SysProcAttr; attr != nil && attr.Credential != nil { // podman reopens /dev/stdout, so its user must own the pipe
-		err = w.Chown(int(attr.Credential.Uid), -1)
-	}
-	if err == nil {
+	if err = handOver(w, cmd); err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Write replaces the file at path with one that has the given content and mode. It writes and syncs a temporary file in
@@ -45,6 +46,9 @@ func fill(f *os.File, data []byte, mode os.FileMode) error {
 
 // SyncDir makes the creation, renaming and removal of entries in dir durable.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" { // it cannot sync a directory
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

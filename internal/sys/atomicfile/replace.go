@@ -29,9 +29,7 @@ func Replace(path string, data []byte, mode os.FileMode, uid, gid int) error {
 		if info.Mode()&0o004 == 0 {
 			mode = info.Mode().Perm()
 		}
-		if s, ok := info.Sys().(*syscall.Stat_t); ok {
-			uid, gid = int(s.Uid), int(s.Gid)
-		}
+		uid, gid = trust.Owner(info), trust.Group(info)
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("write %s: %w", path, err)
 	}

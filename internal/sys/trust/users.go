@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/moby/sys/userns"
 
@@ -97,9 +96,6 @@ func Add(users Users) error {
 	}
 	return nil
 }
-
-// Owner returns the UID of a file's owner.
-func Owner(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 
 // CheckOwner returns an *Error if the file at path, which info describes, belongs to another user.
 func CheckOwner(path string, info fs.FileInfo) error {

@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
@@ -105,23 +104,5 @@ func (u Users) othersCanWrite(s step) bool {
 	}
 	// Distributions let an administrative group write to these: syslog on Ubuntu, staff on Debian.
 	administered := s.path == "/var/log" || s.path == "/var/local" || strings.HasPrefix(s.path+"/", "/usr/local/")
-	return !administered && !u.ownGroup(s.info.Sys().(*syscall.Stat_t).Gid) || u.aclAdmitsOthers(s.path)
-}
-
-// aclAdmitsOthers reports whether a file's ACL grants write access to another user or group. The format is that of
-// linux/posix_acl_xattr.h.
-func (u Users) aclAdmitsOthers(path string) bool {
-	const headerSize, entrySize, namedUser, namedGroup, write = 4, 8, 0x02, 0x08, 0x02
-	acl := make([]byte, 4096)
-	n, err := syscall.Getxattr(path, "system.posix_acl_access", acl)
-	if err != nil {
-		return errors.Is(err, syscall.ERANGE)
-	}
-	for i := headerSize; i+entrySize <= n; i += entrySize {
-		tag, permissions, id := acl[i], acl[i+2], binary.LittleEndian.Uint32(acl[i+4:])
-		if permissions&write != 0 && (tag == namedUser && !u.has(int(id)) || tag == namedGroup && !u.ownGroup(id)) {
-			return true
-		}
-	}
-	return false
+	return !administered && !u.ownGroup(uint32(Group(s.info))) || u.aclAdmitsOthers(s.path)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 
 	"golang.org/x/sys/unix"
@@ -43,6 +44,12 @@ var errNoPeer = errors.New("no local socket found for the connection (is the tcp
 type peer struct {
 	uid   int
 	inode uint32
+}
+
+// PeerUID returns the user who owns the client's end of a local TCP connection.
+func PeerUID(c net.Conn) (int, error) {
+	client, err := findPeer(Socket, c.RemoteAddr().(*net.TCPAddr).AddrPort(), c.LocalAddr().(*net.TCPAddr).AddrPort())
+	return client.uid, err
 }
 
 // findPeer uses sock_diag to look up the client's socket of a local TCP connection.

@@ -1,4 +1,4 @@
-package cli
+package kubectl
 
 import (
 	"strings"
@@ -10,7 +10,7 @@ func TestNeedsNoCluster(t *testing.T) {
 		"": true, "version --client": true, "version": false, "config get-contexts": true, "--kubeconfig f get pods": true, "get pods --kubeconfig=f": true,
 		"get pods": false, "get config": false, "apply --help": true, "-n client get pods": false,
 	} {
-		if got := needsNoCluster(strings.Fields(args)); got != want {
+		if got := NeedsNoCluster(strings.Fields(args)); got != want {
 			t.Errorf("kubectl %s: %v", args, got)
 		}
 	}

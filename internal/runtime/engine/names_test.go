@@ -1,4 +1,4 @@
-package cli
+package engine
 
 import (
 	"errors"
@@ -17,8 +17,8 @@ func TestLoadDistinguishesArchivesFromImageNames(t *testing.T) {
 		"-": true, "layout": true, "saved": true, "./binary": true, "missing.tar": true, "/missing": true,
 		"source": false, "binary": false, "app:1.2": false, "registry.example/team/app": false,
 	} {
-		if isArchive(arg) != want {
-			t.Errorf("isArchive(%q) is %v", arg, !want)
+		if IsArchive(arg) != want {
+			t.Errorf("IsArchive(%q) is %v", arg, !want)
 		}
 	}
 }

@@ -1,0 +1,52 @@
+// Package kubectl is the built-in kubectl. It compiles on every platform.
+package kubectl
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"k8s.io/component-base/cli"
+	componentversion "k8s.io/component-base/version"
+	kubectlcmd "k8s.io/kubectl/pkg/cmd"
+
+	_ "github.com/proa-project/proa/internal/cli/language" // skips kubectl's English message catalog
+	"github.com/proa-project/proa/internal/config/version"
+)
+
+// NeedsNoCluster reports whether kubectl can run without the cluster's kubeconfig, either because the command is
+// client-only or because the arguments specify another server.
+func NeedsNoCluster(args []string) bool {
+	for i, arg := range args {
+		if arg == "--" {
+			break
+		}
+		name, _, _ := strings.Cut(arg, "=")
+		if slices.Contains([]string{"--kubeconfig", "--server", "-s", "--client", "--help", "-h", "--local"}, name) {
+			return true
+		}
+		if i == 0 && slices.Contains([]string{"config", "completion", "help", "kustomize", "options", "plugin", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}, arg) {
+			return true
+		}
+	}
+	return len(args) == 0
+}
+
+// Run runs the built-in kubectl in this process and returns its exit code.
+func Run(args []string) int {
+	// kubectl's commands rely on the default signal handling; port-forward, for example, ignores the context.
+	signal.Reset(os.Interrupt, syscall.SIGTERM)
+	os.Args = append([]string{"kubectl"}, args...)
+	if !strings.HasPrefix(componentversion.Get().GitVersion, version.Kubernetes) {
+		// This binary was built without the Makefile's linker flags. `kubectl version` cannot parse the library's
+		// placeholder version, so set a valid one.
+		_ = componentversion.SetDynamicVersion("v0.0.0-master+proa")
+	}
+	command := kubectlcmd.NewDefaultKubectlCommand()
+	checkCopies(command, os.Stderr)
+	command.SetArgs(args)
+	return cli.Run(command)
+}
