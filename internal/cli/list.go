@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,7 +40,7 @@ context. Select a cluster with --name or, if it has no name, with --data-dir.`,
 				fmt.Fprintln(cmd.ErrOrStderr(), "There are no clusters; `proa up` creates one")
 				return nil
 			}
-			return printClusters(cmd.OutOrStdout(), clusters)
+			return inventory.Print(cmd.OutOrStdout(), clusters)
 		},
 	}
 	outputFlag(cmd, &format)
@@ -63,26 +60,4 @@ func runsEphemeral(ctx context.Context, dataDir string) bool {
 	return err == nil && slices.ContainsFunc(process.Arguments(status.PID), func(arg string) bool {
 		return arg == "--ephemeral" || strings.HasPrefix(arg, "--"+parentFlag+"=")
 	})
-}
-
-func printClusters(w io.Writer, clusters []inventory.Cluster) error {
-	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
-	fmt.Fprintln(t, "NAME\tSTATE\tTYPE\tAPI SERVER\tCONTEXT\tDATA DIRECTORY")
-	for _, c := range clusters {
-		state, kind, context := "stopped", "system", cmp.Or(c.Context, "-")
-		if c.Running {
-			state = "running"
-		}
-		switch {
-		case c.Ephemeral:
-			kind = "ephemeral"
-		case c.Rootless:
-			kind = "rootless"
-		}
-		if c.Current {
-			context += " *"
-		}
-		printRow(t, cmp.Or(c.Name, "-"), state, kind, cmp.Or(c.APIServer, "-"), context, c.DataDir)
-	}
-	return t.Flush()
 }

@@ -12,7 +12,7 @@ import (
 
 const (
 	// DefaultName is the name of the cluster in the default data directory.
-	DefaultName = "default"
+	DefaultName = settings.DefaultClusterName
 	// NameEnv is the environment variable that selects a cluster by name.
 	NameEnv = "PROA_CLUSTER"
 

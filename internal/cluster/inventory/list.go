@@ -1,3 +1,5 @@
+//go:build linux
+
 package inventory
 
 import (
@@ -21,34 +23,6 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/order"
 )
-
-// Cluster is a cluster on this host, as `proa list -o json` prints it. Fields that the caller may not read are empty.
-type Cluster struct {
-	Name      string `json:"name"` // "" for an unnamed cluster, which is selected with --data-dir
-	DataDir   string `json:"dataDir"`
-	Running   bool   `json:"running"`
-	Ephemeral bool   `json:"ephemeral"`
-	Rootless  bool   `json:"rootless"`
-	APIServer string `json:"apiServer,omitempty"` // URL
-	Context   string `json:"context,omitempty"`   // the cluster's context in the caller's kubeconfig
-	Current   bool   `json:"current"`             // whether Context is the current context
-}
-
-// String returns a phrase for use in messages, such as `the cluster "dev"`.
-func (c Cluster) String() string {
-	if c.Name == "" {
-		return "the cluster in " + c.DataDir
-	}
-	return `the cluster "` + c.Name + `"`
-}
-
-// Flag returns the flag that selects the cluster.
-func (c Cluster) Flag() string {
-	if c.Name == "" {
-		return "--data-dir " + c.DataDir
-	}
-	return "--name " + c.Name
-}
 
 // List returns the clusters that the caller can see: the default one first, then those with names, then the others. The
 // kubeconfigs argument lists the paths of the caller's kubeconfig files.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 // Intent is what a command does with a cluster. It determines how the cluster is selected if the user names none.
@@ -30,7 +30,7 @@ const (
 // Select returns the data directory for a command that names no cluster, or "" for the default one. If other clusters
 // exist, the notice tells the user which one is used.
 func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err error) {
-	isDefault := func(c Cluster) bool { return c.Name == datadir.DefaultName }
+	isDefault := func(c Cluster) bool { return c.Name == settings.DefaultClusterName }
 	others := slices.DeleteFunc(slices.Clone(clusters), isDefault)
 	if len(others) == 0 {
 		return "", "", nil

@@ -23,6 +23,7 @@ var (
 
 // document is a kubeconfig file as YAML nodes.
 type document struct {
+	crlf    bool // the file has Windows line endings
 	node    yaml.Node
 	root    *yaml.Node
 	before  []byte // the original text, if the file contained only comments
@@ -34,7 +35,9 @@ func parse(text []byte) (*document, error) {
 	if _, err := clientcmd.Load(text); err != nil {
 		return nil, fmt.Errorf("not a kubeconfig: %w", err)
 	}
-	d := &document{compact: compactLists.Match(text) || !listBelowKey.Match(text)}
+	crlf := bytes.Contains(text, []byte("\r\n"))
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	d := &document{crlf: crlf, compact: compactLists.Match(text) || !listBelowKey.Match(text)}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	err := decoder.Decode(&d.node)
 	switch {
@@ -77,6 +80,9 @@ func (d *document) encode() ([]byte, error) {
 		return nil, err
 	}
 	err := e.Close()
+	if d.crlf {
+		return bytes.ReplaceAll(out.Bytes(), []byte("\n"), []byte("\r\n")), err
+	}
 	return out.Bytes(), err
 }
 

@@ -172,3 +172,13 @@ func TestForms(t *testing.T) {
 		}
 	}
 }
+
+func TestMergeKeepsWindowsLineEndings(t *testing.T) {
+	const text = "# mine\napiVersion: v1\nkind: Config\nusers:\n- name: me\n  user: {}\n"
+	access := Access{DataDir: "/data", Server: "https://127.0.0.1:6443"}
+	unix, _, _ := merge([]byte(text), access, []string{"proa"})
+	got, _, err := merge([]byte(strings.ReplaceAll(text, "\n", "\r\n")), access, []string{"proa"})
+	if want := strings.ReplaceAll(string(unix), "\n", "\r\n"); err != nil || string(got) != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

@@ -40,6 +40,10 @@ func generalSettings(s *Settings) []Setting {
 		Name: "data-dir", value: one(new(string), file), For: fileOnly, Storage: Handled,
 		Help: "data directory of the cluster, instead of a name",
 	}, {
+		Name: "driver", value: one(new(string), oneOf("host", "docker", "podman")), For: UpCommand, Storage: Handled,
+		Change: Change{Note: "fixed at creation"},
+		Help:   `"docker" or "podman" to run the cluster in a container, or "host" (default: the previous value, $PROA_DRIVER, or host on Linux)`,
+	}, {
 		Name: "nodes", value: one(&s.Nodes, integer(1, MaxNodes)), Storage: Handled,
 		Change: Change{Note: "nodes stay until `proa node remove`"},
 		Help:   "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)",

@@ -179,6 +179,9 @@ const maxClusterName = 32
 
 var validClusterName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 
+// DefaultClusterName selects the cluster that has no other name.
+const DefaultClusterName = "default"
+
 // CheckClusterName returns an error if name is not a valid cluster name.
 func CheckClusterName(name string) error {
 	if len(name) > maxClusterName || !validClusterName.MatchString(name) {
