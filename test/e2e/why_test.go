@@ -176,6 +176,11 @@ func (w *whyCorpus) checkArguments() {
 	w.proa(w.cluster, "why quota/team -n quota-full", "affects deployment/app")
 	w.proa(w.cluster, "why svc/app -n healthy-web", "no problems found")
 	w.proa(w.cluster, "why service-loopback/app", "listens only on 127.0.0.1:8080")
+	w.proa(w.cluster, "why -n healthy-web --wait 1m", "No problems found")
+	w.proaFails(w.cluster, "why -n no-account --wait 1s", "serviceaccount/runner does not exist", "timed out after 1s")
+	if words, err := why.Completions(w.Context(), w.access, "paused", nil, "deploy/"); !slices.Equal(words, []string{"deploy/app"}) {
+		w.Errorf("completions of deploy/: %q, %v", words, err)
+	}
 	w.proa(w.cluster, "why nodes", "No problems found with nodes")
 	w.proa(w.cluster, "why crash/app -o json", "[\n", `"explanation"`)
 	w.proaFails(w.cluster, "why app -n paused", "did you mean `proa why deployment/app -n paused`")

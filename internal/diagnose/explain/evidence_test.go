@@ -47,3 +47,14 @@ func TestSimilarImages(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicaSetIsShownOnlyWithoutItsDeployment(t *testing.T) {
+	ref := func(kind, name string) Ref { return Ref{Group: "apps", Kind: kind, Name: name} }
+	d := Diagnosis{Object: ref("Deployment", "named")}
+	got := d.withoutReplicaSets([]Effect{
+		{Object: ref("ReplicaSet", "named-1")}, {Object: ref("ReplicaSet", "a-b-1")}, {Object: ref("Deployment", "a-b")}, {Object: ref("ReplicaSet", "bare")},
+	})
+	if len(got) != 2 || got[0].Object.Name != "a-b" || got[1].Object.Name != "bare" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -1,0 +1,93 @@
+package cause
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// scenario is an entry of a file in testdata. Its objects are decoded by parse, and may use the anchors in anchors.txt.
+type scenario struct {
+	Objects []json.RawMessage           // the first one is examined
+	Survey  bool                        // examine all of them instead
+	Node    *control.Explanation        // what the node reports about each pod
+	Log     string                      // of each container c
+	Sockets map[string][]netip.AddrPort // the TCP listeners of pods
+	Want    []string                    // a pattern for the start of each finding: "severity object what: because -> remedy"
+}
+
+func TestScenarios(t *testing.T) {
+	anchors, err := os.ReadFile("testdata/anchors.txt")
+	files, _ := filepath.Glob("testdata/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatal("no test data: ", err)
+	}
+	for _, file := range files {
+		var scenarios map[string]scenario
+		data, err := os.ReadFile(file)
+		if err == nil {
+			err = yaml.Unmarshal(slices.Concat(anchors, data), &scenarios, yaml.DisallowUnknownFields)
+		}
+		if err != nil {
+			t.Fatal(file, err)
+		}
+		delete(scenarios, "anchors")
+		for name, s := range scenarios {
+			t.Run(name, s.check)
+		}
+	}
+}
+
+func (c scenario) check(t *testing.T) {
+	var got []string
+	for _, f := range c.diagnose(t).Findings {
+		got = append(got, fmt.Sprintf("%s %s %s: %s -> %s", f.Severity, f.Object, f.What, f.Because, f.Remedy))
+	}
+	if !slices.EqualFunc(got, c.Want, func(text, pattern string) bool { return regexp.MustCompile("(?s)^" + pattern).MatchString(text) }) {
+		t.Errorf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(c.Want, "\n"))
+	}
+}
+
+// diagnose supplies lists only when the rules request them, as package why does.
+func (c scenario) diagnose(t *testing.T) *explain.Diagnosis {
+	s := NewSnapshot(now, nil)
+	var objects []Resource
+	for _, manifest := range c.Objects {
+		o := parse(t, string(manifest))
+		objects = append(objects, o)
+		s.Kinds = append(s.Kinds, Kind{GroupKind: o.GetObjectKind().GroupVersionKind().GroupKind(), Namespaced: true})
+		if p, ok := o.(*v1.Pod); ok {
+			if sockets, known := c.Sockets[p.Name]; known {
+				s.Listeners[p.UID] = control.Listeners{"TCP": sockets}
+			}
+			evidence := explain.Evidence{StatusOnly: c.Node == nil, Listeners: s.Listeners[p.UID], Logs: map[string][]string{"c": {c.Log}}}
+			s.Reports[p.UID] = &explain.Report{Pod: p, Explanation: c.Node, Evidence: evidence}
+		}
+	}
+	for {
+		d, needs := Object(s, objects[0])
+		if c.Survey {
+			d, needs = Survey(s, "", nil)
+		}
+		if len(needs.Lists) == 0 {
+			return d
+		}
+		for l := range needs.Lists {
+			s.Add(l, slices.DeleteFunc(slices.Clone(objects), func(o Resource) bool {
+				return refOf(o).Kind != l.Kind || l.Namespace != "" && o.GetNamespace() != l.Namespace
+			}))
+		}
+	}
+}

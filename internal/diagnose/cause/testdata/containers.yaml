@@ -1,0 +1,79 @@
+wording is not a reason:
+  objects: [*starting, *node]
+  node: {waits: [{reason: Step, for: back-off 10s after exit code 1}]}
+  want: ['progress pod/p']
+a node without typed reasons:
+  objects: [{<<: *pod, status: {containerStatuses: [{name: c, image: i, state: {waiting: {reason: ErrImagePull}}}]}}, *node]
+  node: {waits: [{subject: c, for: something}]}
+  want: ['error pod/p cannot pull i']
+a first pull:
+  objects: [*starting, *node]
+  node: {inFlight: [{kind: PullImage, why: "; try 2"}]}
+  want: ['progress pod/p is pulling']
+a repeated pull:
+  objects: [*starting, *node]
+  node: {inFlight: [{kind: PullImage, reason: PullFailed}]}
+  want: ['warning pod/p is retrying']
+a hook that hangs:
+  objects: [*starting, *node]
+  node: {inFlight: [{reason: PostStartHook, since: "2030-01-01T11:00:00Z"}]}
+  want: ['warning pod/p is waiting for its postStart hook']
+a liveness kill:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, livenessProbe: {tcpSocket: {port: 80}}, ports: [{containerPort: 81}]}]}}, *node]
+  node: {log: [{subject: c, reason: LivenessFailed, at: "2030-01-01T11:58:00Z"}]}
+  want: ['error pod/p fails its liveness probe.*declares port 81.*startupProbe']
+a slow starter keeps its port:
+  objects: [{<<: *unready, spec: {<<: *spec, containers: [{name: c, startupProbe: {tcpSocket: {port: 80}}}]}}, *node]
+  node: {probes: [{container: c, kind: Startup, output: "refused"}]}
+  sockets: {p: ["0.0.0.0:9000"]}
+  want: ['progress .*-> it must accept connections at POD:80$']
+a sidecar's port is not suggested:
+  objects: [{<<: *unready, spec: {<<: *spec, initContainers: [{name: side, restartPolicy: Always}], containers: [{name: c, readinessProbe: {tcpSocket: {port: 80}}}]}}, *node]
+  node: {probes: [{container: c, kind: Readiness, output: "refused"}]}
+  sockets: {p: ["0.0.0.0:9000"]}
+  want: ['error .*-> it must accept']
+a declared port is suggested:
+  objects: [{<<: *unready, spec: {<<: *spec, initContainers: [{name: side, restartPolicy: Always}], containers: [{name: c, readinessProbe: {tcpSocket: {port: 80}}, ports: [{containerPort: 9000}]}]}}, *node]
+  node: {probes: [{container: c, kind: Readiness, output: "refused"}]}
+  sockets: {p: ["0.0.0.0:9000"]}
+  want: ['error .*-> correct the probe''s port']
+a probe that is denied:
+  objects: [{<<: *unready, spec: {<<: *spec, containers: [{name: c, readinessProbe: {httpGet: {port: 80}}}]}}, *node]
+  node: {probes: [{container: c, kind: Readiness, output: "statuscode: 401"}]}
+  want: ['error .*-> .*credentials']
+a probe that times out:
+  objects: [{<<: *unready, spec: {<<: *spec, containers: [{name: c, readinessProbe: {httpGet: {port: 80}}}]}}, *node]
+  node: {probes: [{container: c, kind: Readiness, output: "context deadline exceeded"}]}
+  want: ['error .*-> .*timeoutSeconds']
+a probe that uses TLS:
+  objects: [{<<: *unready, spec: {<<: *spec, containers: [{name: c, readinessProbe: {httpGet: {port: 80}}}]}}, *node]
+  node: {probes: [{container: c, kind: Readiness, output: "server gave HTTP response to HTTPS client"}]}
+  want: ['error .*-> .*scheme to HTTP']
+a split script:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, command: [sh, -c, sleep, "1"]}]}}, *node]
+  log: 'usage'
+  want: ['error .*-> .*whole script']
+a script with parameters:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, command: [sh, -c, sleep $0, "1"]}]}}, *node]
+  log: 'usage'
+  want: ['error .*-> $']
+a reference without a shell:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, args: [$PORT]}]}}, *node]
+  log: 'bad port $PORT'
+  want: ['error .*-> .*\$\(PORT\)']
+a reference in a script:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, args: [-c, echo $PORT]}]}}, *node]
+  log: '$PORT is empty'
+  want: ['error .*-> $']
+a dropped capability:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, securityContext: {capabilities: {drop: [ALL]}}}]}}, *node]
+  log: 'chown: /a: Operation not permitted'
+  want: ['error .*-> .*lacks the capability CHOWN']
+a restored capability:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, securityContext: {capabilities: {drop: [ALL], add: [CHOWN]}}}]}}, *node]
+  log: 'chown: /a: Operation not permitted'
+  want: ['error .*-> $']
+another user:
+  objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, securityContext: {runAsUser: 7}}]}}, *node]
+  log: 'open /a: permission denied'
+  want: ['error .*-> it runs as user 7']

@@ -1,0 +1,49 @@
+a missing key:
+  objects: [{<<: *starting, spec: *configured}, *node, *config]
+  node: {waits: [{subject: c, reason: StartFailed, for: any wording, message: 'couldn''t find key url in ConfigMap /knobs'}]}
+  want: ['error configmap/knobs has no key url: its keys are: log_mode']
+a key that has been added:
+  objects: [{<<: *starting, spec: *configured}, *node, *config]
+  node: {waits: [{subject: c, reason: StartFailed, for: any wording, message: 'couldn''t find key log_mode in ConfigMap /knobs'}]}
+  want: ['progress configmap/knobs has the key']
+a missing key of a volume:
+  objects: [{<<: *starting, spec: {<<: *spec, volumes: [{name: v, secret: {secretName: knobs}}]}}, *node, *secret]
+  node: {waits: [{subject: c, reason: MountFailed, for: any wording, message: 'volume "v" : references non-existent secret key: LOG_MODE'}]}
+  want: ['error secret/knobs has no key LOG_MODE: a similar']
+a message about an unused object:
+  objects: [*starting, *node]
+  node: {waits: [{subject: c, reason: StartFailed, for: any wording, message: 'secret "other" not found'}]}
+  want: ['error pod/p cannot start']
+a misspelt ConfigMap:
+  objects: [{<<: *starting, spec: *configured}, *node, {<<: *config, metadata: {name: knob}}]
+  node: {waits: [{subject: c, reason: StartFailed, for: any wording, message: 'configmap "knobs" not found'}]}
+  want: ['error configmap/knobs does not exist: a similar name']
+stale variables:
+  objects: [{<<: *pod, spec: *configured}, *node, *config]
+  want: ['info configmap/knobs changed after container c started.*recreate the pod']
+stale variables of a Deployment:
+  objects: [*deployment, *replicaSet, {<<: *replica, spec: *configured}, *node, *config]
+  want: ['info configmap/knobs .*rollout restart deployment/d']
+stale variables are no problem:
+  objects: [{<<: *pod, spec: *configured}, *node, *config]
+  survey: true
+  want: []
+a stale Secret explains a failure:
+  objects: [{<<: *unready, spec: {<<: *spec, containers: [{name: c, readinessProbe: {exec: {}}, env: [{name: A, valueFrom: {secretKeyRef: {name: knobs, key: log_mode}}}]}]}}, *node, *secret]
+  want: ['error secret/knobs changed', 'error pod/p is not ready']
+another key has changed:
+  objects: [{<<: *pod, spec: {<<: *spec, containers: [{name: c, env: [{name: A, valueFrom: {secretKeyRef: {name: knobs, key: other}}}]}]}}, *node, *secret]
+  want: []
+a change before the start:
+  objects: [{<<: *pod, spec: *configured}, *node, {<<: *config, metadata: {name: knobs, managedFields: [{<<: *written, time: "2030-01-01T11:00:00Z"}]}}]
+  want: []
+a stale subPath:
+  objects: [{<<: *pod, spec: {<<: *spec, volumes: [{name: v, configMap: {name: knobs}}], containers: [{name: c, volumeMounts: [{name: v, subPath: log_mode}]}]}}, *node, *config]
+  want: ['info configmap/knobs changed']
+a volume is updated:
+  objects: [{<<: *pod, spec: {<<: *spec, volumes: [{name: v, configMap: {name: knobs}}], containers: [{name: c, volumeMounts: [{name: v}]}]}}, *node, *config]
+  want: []
+a key in the wrong case:
+  objects: [{<<: *crashed, spec: *configured}, *node, *config]
+  log: 'LOG_MODE is required'
+  want: ['error configmap/knobs has no key LOG_MODE', 'error pod/p terminated']

@@ -1,0 +1,39 @@
+a missing class:
+  objects: [*claim]
+  want: ['error storageclass/fast does not exist']
+a silent provisioner:
+  objects: [*claim, *class]
+  want: ['error .*provisioner x.test']
+an unused claim:
+  objects: [*claim, {<<: *class, volumeBindingMode: WaitForFirstConsumer}]
+  want: ['info .*first pod']
+a matching volume:
+  objects: [*claim, *volume]
+  want: ['progress .*to be bound']
+a volume that is too small:
+  objects: [*claim, {<<: *volume, spec: {<<: *offer, capacity: {storage: 1Gi}}}]
+  want: ['error .*volume pv has 1Gi']
+a volume that has other modes:
+  objects: [*claim, {<<: *volume, spec: {<<: *offer, accessModes: [ReadOnlyMany]}}]
+  want: ['error .*volume pv has the access modes']
+a volume that is taken:
+  objects: [*claim, {<<: *volume, spec: {<<: *offer, claimRef: {name: x}}}]
+  want: ['error .*volume pv belongs to']
+a volume that is a block device:
+  objects: [*claim, {<<: *volume, spec: {<<: *offer, volumeMode: Block}}]
+  want: ['error .*volume pv has another volumeMode']
+a missing claim:
+  objects: [&user {<<: *starting, spec: {<<: *spec, volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}, *node]
+  want: ['error persistentvolumeclaim/data does not exist']
+a deleted claim in use:
+  objects: [{<<: *claim, metadata: {name: data, deletionTimestamp: "2030-01-01T11:59:00Z", finalizers: [kubernetes.io/pvc-protection]}}, *user]
+  want: ['error .*used by p ']
+a foreign finalizer:
+  objects: [{<<: *claim, metadata: {name: data, deletionTimestamp: "2030-01-01T11:59:00Z", finalizers: [x.test/hold]}}]
+  want: ['error .*x.test/hold.*kubectl edit']
+a fresh deletion:
+  objects: [{<<: *claim, metadata: {name: data, deletionTimestamp: "2030-01-01T11:59:59Z", finalizers: [x.test/hold]}}]
+  want: ['progress .*-> $']
+the orphan finalizer must stay:
+  objects: [{<<: *claim, metadata: {name: data, deletionTimestamp: "2030-01-01T11:59:00Z", finalizers: [orphan]}}]
+  want: ['error .*-> $']

@@ -1,0 +1,61 @@
+a finished rollout:
+  objects: [*deployment, *replicaSet, *replica]
+  want: []
+an unobserved change:
+  objects: [{<<: *deployment, metadata: {name: d, generation: 2}}]
+  want: ['progress deployment/d']
+old pods remain:
+  objects: [*surging]
+  want: ['progress deployment/d']
+an unobserved StatefulSet:
+  objects: [{<<: *replicaSet, kind: StatefulSet, metadata: {name: s, generation: 2}}]
+  want: ['progress statefulset/s is rolling out']
+an outdated DaemonSet:
+  objects: [{<<: *deployment, kind: DaemonSet, status: {desiredNumberScheduled: 1, numberReady: 1}}]
+  want: ['progress daemonset/d is rolling out']
+a DaemonSet without nodes:
+  objects: [{<<: *deployment, kind: DaemonSet, spec: {template: {spec: {nodeSelector: {a: b}}}}}, *node]
+  want: ['warning .*labels a=b']
+a paused rollout:
+  objects: [{<<: *deployment, spec: {paused: true}, status: {}}]
+  want: ['warning .*rollout resume']
+a running Job:
+  objects: [*job]
+  want: ['progress job/j has not completed']
+a complete Job:
+  objects: [{<<: *job, status: {conditions: [{type: Complete, status: "True"}]}}]
+  want: []
+a Job past its deadline:
+  objects: [{<<: *job, status: {conditions: [{type: Failed, status: "True", reason: DeadlineExceeded}]}}]
+  want: ['error .*activeDeadlineSeconds']
+an impossible schedule:
+  objects: [{<<: *job, kind: CronJob, spec: {schedule: "0 0 30 2 *"}}]
+  want: ['error cronjob/j never runs']
+a recent eviction:
+  objects: [*replicaSet, &evicted {<<: *replica, status: {phase: Failed, reason: Evicted}}, {<<: *pod, metadata: {<<: *owned, name: next, creationTimestamp: "2030-01-01T11:50:00Z"}}]
+  want: ['error pod/p .*Evicted']
+an outlived eviction:
+  objects: [*replicaSet, *evicted, {<<: *pod, metadata: {<<: *owned, name: next, creationTimestamp: "2030-01-01T11:05:00Z"}}]
+  want: []
+a quota blocks a surge:
+  objects: [*surging, {<<: *replicaSet, status: {conditions: [{type: ReplicaFailure, reason: FailedCreate, message: 'exceeded quota: q, pods'}]}}, {apiVersion: v1, kind: ResourceQuota, metadata: {name: q}}]
+  want: ['error resourcequota/q .*maxSurge']
+a LimitRange:
+  objects: [{<<: *replicaSet, status: {conditions: [{type: ReplicaFailure, reason: FailedCreate, message: 'maximum cpu usage per Container is 1'}]}}, {apiVersion: v1, kind: LimitRange, metadata: {name: l}}]
+  want: ['error limitrange/l']
+Pod Security:
+  objects: [{<<: *replicaSet, status: {conditions: [{type: ReplicaFailure, reason: FailedCreate, message: 'violates PodSecurity "restricted"'}]}}]
+  want: ['error .*enforce label']
+an admission policy:
+  objects: [{<<: *replicaSet, status: {conditions: [{type: ReplicaFailure, reason: FailedCreate, message: 'ValidatingAdmissionPolicy ''v'' with binding ''b'' denied request: no'}]}}]
+  want: ['error validatingadmissionpolicy/v .*binding b']
+an autoscaler without a target:
+  objects: [&hpa {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: h},
+    spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: d}, metrics: [{resource: {name: cpu, target: {averageUtilization: 50}}}]}}, {<<: *deployment, metadata: {name: e}}]
+  want: ['error deployment/d does not exist']
+an autoscaler without requests:
+  objects: [*hpa, *deployment, *replicaSet, *replica]
+  want: ['error .*no cpu request']
+a binding without a role:
+  objects: [{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: b}, roleRef: {kind: Role, name: r}}]
+  want: ['warning role/r does not exist']

@@ -1,0 +1,50 @@
+package why
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+func TestWaitSucceedsOnlyOnceSettled(t *testing.T) {
+	with := func(s explain.Severity) Result {
+		return Result{Diagnosis: &explain.Diagnosis{Findings: []explain.Finding{{Severity: s}}}}
+	}
+	pod := func(phase v1.PodPhase) Result {
+		return Result{Pods: []*explain.Report{{Pod: &v1.Pod{Status: v1.PodStatus{Phase: phase}}}}}
+	}
+	clean, broken, failed := with(explain.Info), with(explain.Error), Result{}
+	for name, c := range map[string]struct {
+		results []Result // the last one repeats
+		settles bool
+	}{
+		"a problem that goes away": {[]Result{broken, with(explain.Progress), clean}, true},
+		"a failed request":         {[]Result{failed, clean}, true},
+		"a pod that succeeded":     {[]Result{pod(v1.PodSucceeded)}, true},
+		"ready for a moment":       {[]Result{clean, clean, broken, clean, broken}, false},
+		"a warning":                {[]Result{with(explain.Warning)}, false},
+		"endless progress":         {[]Result{with(explain.Progress)}, false},
+		"a pod without findings":   {[]Result{pod(v1.PodPending)}, false},
+		"a deleted pod":            {[]Result{{Pods: []*explain.Report{{}}}}, false},
+		"unreadable pods":          {[]Result{{Diagnosis: &explain.Diagnosis{Unchecked: []explain.Unchecked{{What: []string{"pods"}}}}}}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			calls := 0
+			last, err := poll(t.Context(), time.Minute, func() (Result, error) {
+				calls++
+				if r := c.results[min(calls, len(c.results))-1]; r.Diagnosis != nil || r.Pods != nil {
+					return r, nil
+				}
+				return Result{}, errors.New("connection refused")
+			})
+			if last == nil || (err == nil) != c.settles {
+				t.Errorf("%s: %v, %v", name, last, err)
+			}
+		})
+	}
+}
