@@ -233,17 +233,24 @@ func TestPage(t *testing.T) {
 		for _, list := range []string{"Services", "Ingresses", "Claims"} {
 			p.see("document.querySelector('[aria-label=" + list + "]').getAttribute('aria-rowcount') === '2'")
 		}
+		p.read("affects deployment/shop in default")
+		p.see("!document.querySelector('.troubles').textContent.includes('replicaset/')")
+		p.see("document.querySelector('[aria-label=Services] .state.bad')")
 		p.click(`.troubles a[href="#/ingresses/default/shop"]`)
 		p.see("document.querySelector('[aria-label=Why]')?.textContent.includes('proa up --addons ingress')")
 	})
 	t.Run("the progress of a pull", func(t *testing.T) { checkPullProgress(page{t, ctx}, cluster, binary) })
+	t.Run("many findings in another namespace", func(t *testing.T) { checkManyFindings(page{t, ctx}, cluster) })
+	t.Run("nodes that share a host", func(t *testing.T) { checkTotalUsage(page{t, ctx}) })
 	t.Run("5000 pods", func(t *testing.T) {
 		p := page{t, ctx}
 		createPods(t, cluster, 5000)
 		p.filter("")
 		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5005'")
 		p.see("document.querySelectorAll('[aria-label=Pods] .rows .row').length < 100")
-		p.see(`/^\d problems/.test(document.querySelector("h1").textContent)`) // gated pods do not count as problems
+		p.nextDiagnosis()
+		// The crash, the pending pod, the service account and the ingress controller. Gated pods do not count.
+		p.see(`document.querySelector("h1").textContent === "4 problems need attention"`)
 		p.do(chromedp.SendKeys(chromedp.CSS("#filter"), "many-4999"))
 		p.see("document.querySelector('[aria-label=Pods]').getAttribute('aria-rowcount') === '2'")
 	})

@@ -26,6 +26,7 @@ export function text(node, value) {
 export function redraw(parent, children) {
   children.forEach((child, i) => {
     const old = parent.childNodes[i];
+    if (old?.open) child.open = true; // the reader has expanded these details
     if (!old) parent.append(child);
     else if (old.cloneNode().isEqualNode(child.cloneNode())) redraw(old, [...child.childNodes]);
     else old.replaceWith(child);

@@ -43,20 +43,46 @@ function subject({ object, subject: container, reason }) {
   return [h('b', {}, reference(object, reason !== 'NotFound')), object.namespace && ` in ${object.namespace}`, container && `: container ${container}`];
 }
 
-// effects lists the affected objects. Pods come last, because there can be many.
-function effects(affects = []) {
-  const shown = affects.toSorted((a, b) => (a.object.kind === 'Pod') - (b.object.kind === 'Pod')).slice(0, effectsShown);
-  return [...shown.map((e) => h('p', { class: 'quiet' }, 'affects ', reference(e.object), ', which ', e.what)),
-    affects.length > shown.length && h('p', { class: 'quiet' }, `and ${affects.length - shown.length} more`)];
+const keyOf = (kind, { namespace, name }) => [kind, namespace, name].join('/');
+
+// withFindings returns a function that corrects the state of a row, which knows only the object's own status.
+export function withFindings(findings = [], examined) {
+  const worst = new Map();
+  for (const f of findings.filter(isProblem).toReversed()) {
+    for (const o of [...objectsOf(f), examined].filter(Boolean)) worst.set(keyOf(o.kind, o), f.severity);
+  }
+  return (row) => {
+    const severity = worst.get(keyOf(kinds[row.resource], row));
+    const mood = severity === 'error' ? 'bad' : severity && row.state.mood === 'good' && 'work';
+    return mood ? { ...row, state: { ...row.state, mood } } : row;
+  };
 }
 
-export function finding(f, now = Date.now()) {
-  const times = [f.until && duration(Date.parse(f.until) - now) + ' left', f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since)) + ' ago'];
-  const when = times.filter(Boolean).join(', ');
+// effects lists the affected objects, without the ReplicaSets of Deployments that are shown. Pods come last, because
+// there can be many.
+function effects(affects = [], examined) {
+  const shown = new Set([...affects.map((e) => e.object), examined].filter(Boolean).map((o) => keyOf(o.kind, o)));
+  const lines = affects
+    .filter(({ object: o }) => o.kind !== 'ReplicaSet' || !shown.has(keyOf('Deployment', { ...o, name: o.name.replace(/-[^-]*$/, '') })))
+    .sort((a, b) => (a.object.kind === 'Pod') - (b.object.kind === 'Pod'))
+    .map((e) => h('p', { class: 'quiet' }, 'affects ', reference(e.object), e.object.namespace && ` in ${e.object.namespace}`, ', which ', e.what));
+  const rest = lines.splice(effectsShown);
+  return [...lines, rest.length > 0 && h('details', {}, h('summary', { class: 'quiet' }, `and ${rest.length} more`), rest)];
+}
+
+function times(f, now) {
+  const left = f.until && duration(Date.parse(f.until) - now);
+  if (left && f.severity === 'error') return 'back-off, next attempt in ' + left;
+  return [left && left + ' left', f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since)) + ' ago'].filter(Boolean).join(', ');
+}
+
+export function finding(f, now = Date.now(), examined) {
+  const when = times(f, now);
   return h('li', { 'data-severity': f.severity },
     h('p', {}, subject(f), ' ', f.what, when && h('span', { class: 'quiet' }, ` (${when})`)),
     f.because && h('p', { class: 'because' }, f.because),
     f.log && h('pre', { class: 'excerpt' }, f.log.join('\n')),
     f.remedy && h('p', { class: 'remedy' }, h('span', { 'aria-hidden': 'true' }, '→ '), f.remedy),
-    effects(f.affects));
+    f.manifest && h('pre', { class: 'excerpt' }, f.manifest),
+    effects(f.affects, examined));
 }

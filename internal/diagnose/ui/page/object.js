@@ -3,7 +3,7 @@
 import { url } from './api.js';
 import { h, redraw, text } from './dom.js';
 import { byName, byUID, kinds, listen, rows } from './feed.js';
-import { finding, gaps, watchDiagnosis } from './findings.js';
+import { finding, gaps, watchDiagnosis, withFindings } from './findings.js';
 import { age, count } from './format.js';
 import { List } from './list.js';
 import { Events, link, otherLists, podColumns, state } from './parts.js';
@@ -17,6 +17,7 @@ export function objectPage(main, resource, namespace, name) {
   const pods = new List('Pods', podColumns, link);
   const none = h('p', { class: 'quiet' });
   const row = () => [...rows[resource].values()].find((r) => r.name === name && (r.namespace ?? '') === namespace);
+  let judged = withFindings();
   const hasPods = !(resource in otherLists);
   const reasons = h('ul', { class: 'why' });
   const more = tabs(`Details of this ${kinds[resource]}`, {
@@ -35,18 +36,20 @@ export function objectPage(main, resource, namespace, name) {
 
   function draw() {
     const r = row();
-    badge.replaceChildren(state(r ? r.state : { mood: 'done', word: 'Gone' }));
+    badge.replaceChildren(state(r ? judged(r).state : { mood: 'done', word: 'Gone' }));
     const own = r ? [...rows.pods.values()].filter((p) => belongs(p, r)).sort(byName) : [];
     text(facts, r ? [kinds[resource], r.cell.Images, r.cell['OS-Image'], r.cell['Port(s)'], r.cell.Hosts, r.cell.Capacity, hasPods && count(own.length, 'pod'), `created ${age(r.created)} ago`].filter(Boolean).join(' · ') : '');
     text(none, own.length ? '' : 'It has no pods.');
     pods.element.hidden = !own.length;
-    pods.set(own);
+    pods.set(own.map(judged));
   }
 
   const end = listen(draw);
   const endDiagnosis = watchDiagnosis({ resource, namespace, name }, (diagnosis) => {
-    const all = [...diagnosis.findings.map((f) => finding(f)), ...gaps(diagnosis)];
+    const all = [...diagnosis.findings.map((f) => finding(f, Date.now(), diagnosis.object)), ...gaps(diagnosis)];
     redraw(reasons, all.length ? all : [h('li', { class: 'quiet' }, 'No problems found.')]);
+    judged = withFindings(diagnosis.findings, diagnosis.object);
+    draw();
   });
   more.choose(hasPods ? 'Pods' : 'Events');
   draw();

@@ -2,21 +2,26 @@
 
 import { h, redraw, text } from './dom.js';
 import { byName, errors, listed, listen, rows, workloadKinds } from './feed.js';
-import { finding, gaps, isProblem, objectsOf, watchDiagnosis } from './findings.js';
+import { finding, gaps, isProblem, objectsOf, watchDiagnosis, withFindings } from './findings.js';
 import { bytes, count, cpu } from './format.js';
 import { List } from './list.js';
 import { link, otherLists, podColumns, state, workloadColumns } from './parts.js';
-import { nodeUsage, poll } from './usage.js';
+import { nodeUsage, poll, totalUsage } from './usage.js';
 
-const explained = 10; // findings that are shown
+const explained = 10; // findings that are shown at first
+let expanded = false;
+let scope = ''; // the namespace of the diagnosis and the scroll position
 const scroll = { top: 0 }; // where the reader was
 let diagnosis; // the newest one, kept while another page is open
 
-export function overview(main, filter) {
+export function overview(main, filter, namespace) {
+  if (scope !== namespace) [scope, diagnosis, scroll.top] = [namespace, undefined, 0];
+  const inScope = (resource) => [...rows[resource].values()].filter((r) => !namespace || r.namespace === namespace);
   const title = h('h1', { tabindex: -1 }, '…');
   const summary = h('p', { class: 'quiet' });
   const troubles = h('ul', { class: 'troubles why' });
-  const trouble = h('section', { 'aria-label': 'Needs attention', hidden: true }, troubles);
+  const more = h('button', { id: 'more', onclick: () => { expanded = !expanded; draw(); } });
+  const trouble = h('section', { 'aria-label': 'Needs attention', hidden: true }, troubles, more);
   const nodes = h('ul', { class: 'nodes' });
   const workloads = new List('Workloads', workloadColumns, link);
   const pods = new List('Pods', podColumns, link);
@@ -45,8 +50,9 @@ export function overview(main, filter) {
   function draw() {
     const asked = filter().toLowerCase().split(/\s+/).filter(Boolean);
     const matches = (r) => asked.every((word) => r.search.includes(word));
-    const sorted = (all) => all.filter(matches).sort(byName);
-    const allPods = [...rows.pods.values()];
+    const judged = withFindings(diagnosis?.findings);
+    const sorted = (all) => all.filter(matches).sort(byName).map(judged);
+    const allPods = inScope('pods');
     if (diagnosis) {
       headline(allPods);
       drawTroubles(diagnosis.findings.filter((f) => objectsOf(f).some((o) => matches({ search: [o.namespace, o.name, o.kind, f.reason].join(' ').toLowerCase() }))));
@@ -57,14 +63,14 @@ export function overview(main, filter) {
     fill(parts.nodes, allNodes, shownNodes, errors.nodes, listed.has('nodes') ? 'No nodes.' : '…');
     redraw(nodes, shownNodes.slice(0, 100).map((n) => node(n, usage.get(n.name))));
 
-    const allWorkloads = Object.keys(workloadKinds).flatMap((k) => [...rows[k].values()]).filter((r) => !r.owner);
+    const allWorkloads = Object.keys(workloadKinds).flatMap(inScope).filter((r) => !r.owner);
     const shownWorkloads = sorted(allWorkloads);
     fill(parts.workloads, allWorkloads, shownWorkloads, errors.deployments, listed.has('deployments') ? 'No workloads.' : '…');
     workloads.element.hidden = !shownWorkloads.length;
     workloads.set(shownWorkloads);
 
     for (const { resource, list } of others) {
-      const all = [...rows[resource].values()];
+      const all = inScope(resource);
       const shown = sorted(all);
       fill(parts[resource], all, shown, errors[resource], '');
       parts[resource].element.hidden = !shown.length;
@@ -82,13 +88,15 @@ export function overview(main, filter) {
     const problems = diagnosis.findings.filter(isProblem).length;
     if (problems) text(title, `${count(problems, 'problem needs', 'problems need')} attention`);
     else text(title, diagnosis.error ? 'The cluster could not be checked' : all.length ? 'No problems found' : 'No pods running yet');
-    const used = [...usage.values()].reduce((n, u) => ({ cpu: n.cpu + u.cpu, memory: n.memory + u.memory }), { cpu: 0, memory: 0 });
-    text(summary, [`${count(running, 'pod running', 'pods running')}`, usage.size && `${cpu(used.cpu)} CPU and ${bytes(used.memory)} in use`].filter(Boolean).join(' · '));
+    const used = totalUsage(usage);
+    text(summary, [`${count(running, 'pod running', 'pods running')}`, usage.size && `${cpu(used.cpu)} CPU and ${bytes(used.memory)} in use${namespace && ' in the cluster'}`].filter(Boolean).join(' · '));
   }
 
   function drawTroubles(findings) {
-    const shown = findings.slice(0, explained).map((f) => finding(f));
-    if (findings.length > explained) shown.push(h('li', { class: 'quiet' }, `and ${findings.length - explained} more; use the filter to find them`));
+    const shown = findings.slice(0, expanded ? Infinity : explained).map((f) => finding(f));
+    more.hidden = findings.length <= explained;
+    more.setAttribute('aria-expanded', expanded);
+    text(more, expanded ? `Show only the first ${explained}` : `Show all ${findings.length} findings`);
     shown.push(...gaps(diagnosis));
     trouble.hidden = !shown.length;
     const focused = document.activeElement?.getAttribute('href');
@@ -99,7 +107,7 @@ export function overview(main, filter) {
 
   const ends = [
     listen(draw),
-    watchDiagnosis({}, (newest) => { diagnosis = newest; draw(); }),
+    watchDiagnosis({ namespace }, (newest) => { diagnosis = newest; draw(); }),
     poll(5000, async (signal) => { usage = await nodeUsage(signal); draw(); }),
     () => { scroll.top = scrollY; workloads.destroy(); pods.destroy(); others.forEach((o) => o.list.destroy()); },
   ];

@@ -27,11 +27,18 @@ export function poll(every, work) {
 export async function nodeUsage(signal) {
   const [used, nodes] = await Promise.all([
     json('api/apis/metrics.k8s.io/v1beta1/nodes', { signal }), json(url('nodes') + '?limit=500', { signal })]);
-  const limits = new Map(nodes.items.map((n) => [n.metadata.name, n.status.allocatable ?? {}]));
+  const statuses = new Map(nodes.items.map((n) => [n.metadata.name, n.status]));
   return new Map(used.items.map((n) => {
-    const limit = limits.get(n.metadata.name) ?? {};
-    return [n.metadata.name, { cpu: quantity(n.usage.cpu), memory: quantity(n.usage.memory), cpus: quantity(limit.cpu), memories: quantity(limit.memory) }];
+    const { allocatable: limit = {}, nodeInfo } = statuses.get(n.metadata.name) ?? {};
+    return [n.metadata.name, { host: nodeInfo?.bootID || n.metadata.name, cpu: quantity(n.usage.cpu), memory: quantity(n.usage.memory), cpus: quantity(limit.cpu), memories: quantity(limit.memory) }];
   }));
+}
+
+// totalUsage counts each host once: nodes that share a kernel all report its usage.
+export function totalUsage(usage) {
+  const hosts = [...Map.groupBy(usage.values(), (u) => u.host).values()];
+  const total = (name) => hosts.reduce((n, nodes) => n + Math.max(...nodes.map((u) => u[name])), 0);
+  return { cpu: total('cpu'), memory: total('memory') };
 }
 
 export class Curves {
