@@ -213,9 +213,10 @@ tutorial-test: setup build ## follow the tutorial literally; TRAEFIK=/path/to/tr
 	PROA_TRAEFIK=$(TRAEFIK) go test -vet=off -count=1 -timeout 30m -v ./test/tutorial
 
 .PHONY: why-test
-why-test: setup build ## check `proa why` against broken and healthy setups; FOCUS=regexp
-	@hack/setup.sh test curl
-	PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 16 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
+HELM ?= $(CURDIR)/bin/helm/bin/helm
+why-test: setup build ## check `proa why` against broken and healthy setups; FOCUS=regexp HELM=/path/to/helm
+	@hack/setup.sh test $(if $(filter file,$(origin HELM)),helm)
+	PROA_HELM=$(HELM) PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 16 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
 
 clean: ## remove what was built
 	rm -rf bin dist

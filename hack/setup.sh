@@ -8,6 +8,7 @@
 #   setup.sh network          what measuring the network takes besides
 #   setup.sh busybox          a static busybox, of which images are made
 #   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
+#   setup.sh helm             Helm from conda-forge, in bin/helm
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -33,7 +34,7 @@ for what in "$@"; do
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
     igzip) want igzip isal ;;
-    busybox | traefik) ;; # below
+    busybox | helm | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -85,6 +86,14 @@ if [ ${#missing[@]} -gt 0 ]; then
       systemctl disable --quiet "$service" 2>/dev/null || say "could not disable the service $service"
     fi
   done
+fi
+
+if [[ " $* " = *" helm "* ]]; then
+  prefix=$(realpath "$(dirname "$0")/..")/bin/helm
+  if [ ! -x "$prefix/bin/helm" ]; then
+    command -v micromamba >/dev/null || { say "install micromamba, or pass the path of Helm as HELM"; exit 1; }
+    micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge kubernetes-helm=4.2.0
+  fi
 fi
 
 if [[ " $* " = *" traefik "* ]]; then

@@ -31,12 +31,12 @@ type Case struct {
 	Fix             []string                    // kubectl commands that follow the advice, after which no problem may remain
 }
 
-// Chart is a Helm chart that is part of a Go module, together with the program that it runs.
+// Chart is a Helm chart that is part of a Go module, together with the programs that it runs.
 type Chart struct {
-	Module  string   // PATH@VERSION; "" for the chart that `helm create` writes
-	Path    string   // of the chart in the module
-	Package string   // the main package in the module, which becomes the image NAMESPACE:1
-	Set     []string // arguments of --set
+	Module   string   // PATH@VERSION; "" for the chart that `helm create` writes
+	Path     string   // of the chart in the module
+	Programs []string // main packages in the module, which are built into the image NAMESPACE:v1
+	Set      []string // arguments of --set
 }
 
 // Load reads the cases of a file. Its list "shared" holds YAML anchors.

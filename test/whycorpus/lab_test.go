@@ -83,6 +83,9 @@ func (t trial) create() {
 	t.apply(unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]any{"name": t.c.Name}}})
 	t.apply(t.c.Before...)
 	t.apply(t.c.Objects...)
+	if t.c.Chart != nil {
+		t.install(t.c.Chart)
+	}
 	t.kubectl(t.c.Then)
 }
 
