@@ -140,7 +140,7 @@ fix: ## format the code and apply the linters' automatic fixes
 # AGAINST=file compares with another release's binary in alternating runs and reports regressions; run it before each release, against the previous one.
 # ONLY=network compares services with those of kube-proxy, whose first build takes a few minutes.
 bench: setup build ## benchmark startup, pods, deletion, memory and services against the goals, podman, containerd and kube-proxy
-	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip
+	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip $(if $(AGAINST),,$(findstring kubernetes,$(or $(ONLY),kubernetes)))
 	go run ./test/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST))
 
 critest: setup build ## run upstream's CRI validation suite: make critest [FOCUS=regexp] [SKIP=regexp]

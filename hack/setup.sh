@@ -9,6 +9,7 @@
 #   setup.sh busybox          a static busybox, of which images are made
 #   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
 #   setup.sh helm             Helm from conda-forge, in bin/helm
+#   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -34,7 +35,7 @@ for what in "$@"; do
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
     igzip) want igzip isal ;;
-    busybox | helm | traefik) ;; # below
+    busybox | helm | kubernetes | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -93,6 +94,14 @@ if [[ " $* " = *" helm "* ]]; then
   if [ ! -x "$prefix/bin/helm" ]; then
     command -v micromamba >/dev/null || { say "install micromamba, or pass the path of Helm as HELM"; exit 1; }
     micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge kubernetes-helm=4.2.0
+  fi
+fi
+
+if [[ " $* " = *" kubernetes "* && -z ${KUBERNETES_BIN:-} ]]; then
+  prefix=$(realpath "$(dirname "$0")/..")/bin/kubernetes
+  if [ ! -x "$prefix/bin/kubelet" ]; then
+    command -v micromamba >/dev/null || { say "install micromamba, or set KUBERNETES_BIN to a directory with upstream's binaries"; exit 1; }
+    micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge kubernetes-{server,node,client}=1.34.3 etcd coredns
   fi
 fi
 

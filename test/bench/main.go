@@ -32,7 +32,7 @@ type options struct {
 	nodes    int      // simulated nodes
 	pods     int      // pods on them
 	imageMiB int      // unpacked size of the image of the pull part
-	quick    bool     // shorten the pull and template parts
+	quick    bool     // shorten the pull, template and kubernetes parts
 	against  string   // another release's binary to compare with
 }
 
@@ -47,7 +47,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 1000, "number of simulated nodes in the scale part")
 	flag.IntVar(&o.pods, "pods", 30000, "number of pods on the simulated nodes")
 	flag.IntVar(&o.imageMiB, "image-mib", 960, "unpacked image size in MiB for the pull part")
-	flag.BoolVar(&o.quick, "quick", false, "skip podman and containerd in the pull part, and the concurrent copies in the template part")
+	flag.BoolVar(&o.quick, "quick", false, "skip podman and containerd in the pull part, the concurrent copies in the template part, and two rounds of the kubernetes part")
 	flag.StringVar(&o.against, "against", "", "path to another release's binary to compare with, in alternating runs")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -121,6 +121,7 @@ var parts = []part{
 	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideKubeProxy(ctx) }},
 	// The next parts enlarge the heap, so they follow the comparisons of memory.
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.growth(ctx) }},
+	{name: "kubernetes", measure: besideKubernetes},
 	{name: "nodes", measure: localNodes},
 	{name: "push", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.pushes(ctx) }},
 	{name: "pull", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.pulls(ctx, o) }, onRequest: true},

@@ -28,7 +28,9 @@ agent are the same, and the workload is the same as for podman. Both servers sha
 create ConfigMaps as fast as they can, for %s on each server in turn. Both fsync every write. Each result is the median of %d rounds.`,
 		creators, createWindow, peerRounds)}
 
-	peers = []peer{podmanPeer, containerdPeer, officialPeer}
+	kubernetesPeer = peer{"kubernetes", func(f *Figure) *float64 { return &f.Kubernetes }, kubernetesMethod}
+
+	peers = []peer{podmanPeer, containerdPeer, officialPeer, kubernetesPeer}
 )
 
 // figure compares the medians of proa's values and of the peer's.
@@ -55,6 +57,11 @@ func (p peer) table(w *tabwriter.Writer, figures []Figure) {
 			fmt.Fprintf(w, "COMPARED WITH %[1]s\tPROA\t%[1]s\tRATIO\n", strings.ToUpper(p.name))
 		}
 		fmt.Fprintln(w, strings.Join(row, "\t"))
+	}
+	for _, f := range figures {
+		if *p.value(&f) != 0 && f.met() == "missed" {
+			fmt.Fprintf(w, "missed the goal of %s %s: %s\n", f.goal(), f.Unit, f.Name)
+		}
 	}
 }
 

@@ -30,6 +30,8 @@ type Figure struct {
 	// Containerd and Official are the same for containerd with runc, and for kube-apiserver with etcd.
 	Containerd float64 `json:"containerd,omitempty"`
 	Official   float64 `json:"official,omitempty"`
+	// Kubernetes is the same for a cluster of upstream's components.
+	Kubernetes float64 `json:"kubernetes,omitempty"`
 	// Network holds the per-round results of a network benchmark, whose median is Value. It is nil for other parts.
 	Network *networkRounds `json:"network,omitempty"`
 }
