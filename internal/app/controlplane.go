@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
@@ -22,7 +23,7 @@ func (s *system) openEtcd(ctx context.Context) error {
 	if s.controlPlane.etcd.get() != nil { // already opened by openSharedState or by joining
 		return nil
 	}
-	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, etcdmember.Config{Layout: s.layout, NoFsync: s.config.Ephemeral, Progress: s.hooks.Progress}, s.cluster))
+	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, etcdmember.Config{Layout: s.layout, Reader: datadir.Reader(s.layout.Data), NoFsync: s.config.Ephemeral, Progress: s.hooks.Progress}, s.cluster))
 }
 
 func (s *system) issueCerts() error {

@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/enroll"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // joinAndStartServer joins this host to an existing cluster as a server, and rolls the join back if startup fails.
@@ -90,7 +91,7 @@ func (s *system) replica() apiserver.Replica {
 }
 
 // addServerHealth adds the health of all servers to st, if this server is ready and has peers.
-func (s *system) addServerHealth(st *control.Status) {
+func (s *system) addServerHealth(st *control.Status, reader advice.Reader) {
 	if !st.Ready || len(st.Servers) < 2 {
 		return
 	}
@@ -98,6 +99,6 @@ func (s *system) addServerHealth(st *control.Status) {
 		st.Problem = err.Error()
 	}
 	if s.cluster.Etcd == nil {
-		etcdmember.AddHealth(context.Background(), s.controlPlane.etcd.get(), st)
+		etcdmember.AddHealth(context.Background(), s.controlPlane.etcd.get(), st, reader)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apiserver/pkg/server/flagz"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/runtime/cri"
@@ -14,7 +15,7 @@ import (
 )
 
 func (s *system) status() control.Status {
-	st := s.statusWithoutProblem()
+	st, reader := s.statusWithoutProblem(), datadir.Reader(s.layout.Data)
 	if st.Ready {
 		var err error
 		// Check for agent problems first, because they can be the root cause of the other problems. For example, a
@@ -41,11 +42,11 @@ func (s *system) status() control.Status {
 			err = s.node.kubelet.get().Eviction.Problem(context.Background())
 		}
 		if err != nil {
-			st.Problem = err.Error()
+			st.Problem = reader.Render(err)
 		}
 	}
-	s.addServerHealth(&st)
-	st.CheckExpiry(wallclock.System.Now())
+	s.addServerHealth(&st, reader)
+	st.CheckExpiry(wallclock.System.Now(), reader)
 	return s.safeMode.State().AddTo(st, s.layout)
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/volumes"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 func newBackup(findCluster clusterFinder) *cobra.Command {
@@ -52,7 +53,8 @@ Use "proa restore" to restore it.`,
 func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, path string, withVolumes, allowPartial bool) error {
 	client := control.Dial(l.Control())
 	if _, err := client.Status(ctx); errors.Is(err, control.ErrNotRunning) {
-		return fmt.Errorf("no cluster is running in %s: start it with `proa up`, or restore from its snapshots (`proa restore` lists them)", l.Data)
+		return advice.Errorf("no cluster is running in %s: start it with %s, or restore from its snapshots (%s lists them)",
+			l.Data, advice.Run("up"), advice.Run("restore"))
 	} else if err != nil {
 		return err
 	}
@@ -191,13 +193,13 @@ func listSnapshots(out io.Writer, l layout.Layout) error {
 	for _, s := range all {
 		fmt.Fprintf(out, "%s  %s\n", s.Name(), bytesText(s.Size))
 	}
-	_, err = fmt.Fprintf(out, "\nRestore one with: proa restore %s\n", all[0].Name())
+	_, err = fmt.Fprintf(out, "\nRestore one with: %s\n", datadir.Reader(l.Data).Line(advice.Run("restore "+all[0].Name())))
 	return err
 }
 
 func checkStopped(ctx context.Context, l layout.Layout) error {
 	if _, err := control.Dial(l.Control()).Status(ctx); !errors.Is(err, control.ErrNotRunning) {
-		return errors.Join(err, fmt.Errorf("the cluster in %s is running: stop it with `proa down` first", l.Data))
+		return errors.Join(err, advice.Errorf("the cluster in %s is running: stop it with %s first", l.Data, advice.Run("down")))
 	}
 	return nil
 }
@@ -230,6 +232,6 @@ func runRestore(ctx context.Context, out io.Writer, c lifecycle.RestoreConfig) e
 	if len(done.MissingFlags) > 0 {
 		fmt.Fprintln(out, "these flags were not restored; pass those that still apply to `proa up`:", done.MissingFlags)
 	}
-	_, err = fmt.Fprintf(out, "start the cluster with: proa up --data-dir %s\n", datadir.Quote(c.Layout.Data))
+	_, err = fmt.Fprintln(out, "start the cluster with:", datadir.Reader(c.Layout.Data).Line(advice.Run("up")))
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -49,7 +50,7 @@ func restoreVolumes(ctx context.Context, out io.Writer, c lifecycle.RestoreConfi
 	if command, local := lifecycle.LocalNodeStart(c.Layout); local {
 		fmt.Fprintln(out, "start the node with:", command)
 	} else if c.Layout.HoldsCluster() {
-		fmt.Fprintf(out, "start the node with: proa up%s\n", datadir.Flag(c.Layout.Data))
+		fmt.Fprintf(out, "start the node with: %s\n", datadir.Reader(c.Layout.Data).Line(advice.Run("up")))
 	} else {
 		fmt.Fprintf(out, "join the cluster with the command printed by `proa token create`, and add: --node-name %s%s\n", done.Node, datadir.Flag(c.Layout.Data))
 	}

@@ -12,10 +12,12 @@ import (
 	"golang.org/x/term"
 
 	"github.com/proa-project/proa/internal/cluster/cleanup"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -78,7 +80,7 @@ func downKeepingPods(ctx context.Context, out io.Writer, l layout.Layout) error 
 	if err := lifecycle.StopKeepingPods(ctx, l); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(out, "stopped; pods keep running, but nothing restarts them or answers their DNS queries until `proa up`")
+	_, err := fmt.Fprintln(out, datadir.Reader(l.Data).Sprintf("stopped; pods keep running, but nothing restarts them or answers their DNS queries until %s", advice.Run("up")))
 	return err
 }
 

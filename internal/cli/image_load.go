@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/usersession"
 	"github.com/proa-project/proa/internal/runtime/engine"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -70,7 +71,7 @@ func callersEngines(only string) (engines []engine.Engine, err error) {
 // prefix.
 func (s *imageStores) load(cmd *cobra.Command, engines []engine.Engine, name string, opts images.ImportOptions) error {
 	if rootless.Inside() { // Docker and Podman are not reachable from the rootless namespaces
-		return errors.New("the cluster is not running: start it with `proa up`, or pipe `docker save` into `proa image import -`")
+		return advice.Errorf("the cluster is not running: start it with %s, or pipe `docker save` into `proa image import -`", advice.Run("up"))
 	}
 	found, err := engine.Find(cmd.Context(), engines, name)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/controlplane/credentials/rotation"
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -56,9 +57,9 @@ use them. The rotation continues if this command is interrupted; run it again to
 			if err != nil {
 				return err
 			}
-			printKeys(cmd.OutOrStdout(), status)
+			printKeys(cmd.OutOrStdout(), status, findCluster.reader())
 			if moving() {
-				return fmt.Errorf("the rotation has not completed within %v and continues; `proa keys status` shows its progress", timeout)
+				return advice.Errorf("the rotation has not completed within %v and continues; %s shows its progress", timeout, advice.Run("keys status"))
 			}
 			return nil
 		},
@@ -83,7 +84,7 @@ func newKeysStatus(findCluster clusterFinder) *cobra.Command {
 			if format == asJSON {
 				return writeJSON(cmd.OutOrStdout(), status)
 			}
-			printKeys(cmd.OutOrStdout(), status)
+			printKeys(cmd.OutOrStdout(), status, findCluster.reader())
 			return nil
 		},
 	}
@@ -110,7 +111,7 @@ cannot be undone. The command is rejected while something is known to need the o
 			if err != nil {
 				return err
 			}
-			printKeys(out, status)
+			printKeys(out, status, findCluster.reader())
 			switch status.Stage {
 			case pki.Trusting.String():
 				return errors.New("the new keys are not used for signing yet, so the old ones cannot be retired")
@@ -135,7 +136,7 @@ func requestKeys(ctx context.Context, findCluster clusterFinder, r rotation.Requ
 // unlistedKeyUsers describes the credentials that depend on the old keys but that `proa keys status` cannot list.
 const unlistedKeyUsers = "copies of kubeconfig files from before the rotation, and certificates from CertificateSigningRequests"
 
-func printKeys(out io.Writer, s rotation.Status) {
+func printKeys(out io.Writer, s rotation.Status, reader advice.Reader) {
 	fmt.Fprintf(out, "stage: %s\nCA:    %s\n", s.Stage, s.CAHash)
 	switch {
 	case s.Retired:
@@ -148,13 +149,13 @@ func printKeys(out io.Writer, s rotation.Status) {
 		}
 		return
 	case s.Stage == pki.Stable.String():
-		fmt.Fprintln(out, "No rotation is in progress; `proa keys rotate` begins one.")
+		fmt.Fprintln(out, reader.Sprintf("No rotation is in progress; %s begins one.", advice.Run("keys rotate")))
 	case s.Stage == pki.Trusting.String():
 		fmt.Fprintln(out, "The new keys will be used for signing once all running servers trust them:")
 	case len(s.Holdouts) > 0:
-		fmt.Fprintln(out, "The new keys are used for signing. These still need the old keys, and would lose access after `proa keys retire`:")
+		fmt.Fprintln(out, reader.Sprintf("The new keys are used for signing. These still need the old keys, and would lose access after %s:", advice.Run("keys retire")))
 	default:
-		fmt.Fprintln(out, "The new keys are used for signing, and no known client needs the old ones. Run `proa keys retire` to stop trusting those.")
+		fmt.Fprintln(out, reader.Sprintf("The new keys are used for signing, and no known client needs the old ones. Run %s to stop trusting those.", advice.Run("keys retire")))
 	}
 	for _, h := range s.Holdouts {
 		fmt.Fprintf(out, "  %s %s: %s\n", h.Kind, printable.Line(h.Name), printable.Line(h.Advice))

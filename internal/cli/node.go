@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 func newNode(findCluster clusterFinder) *cobra.Command {
@@ -48,7 +50,7 @@ shutdownGracePeriod, this happens automatically when the host shuts down.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "the node's pods have terminated; `proa down` stops the rest")
+			fmt.Fprintln(cmd.OutOrStdout(), datadir.Reader(l.Data).Sprintf("the node's pods have terminated; %s stops the rest", advice.Run("down")))
 			return nil
 		},
 	}

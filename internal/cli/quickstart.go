@@ -27,6 +27,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 	"github.com/proa-project/proa/internal/diagnose/why"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -51,7 +52,7 @@ func newQuickstart(findCluster clusterFinder) *cobra.Command {
 func runQuickstart(ctx context.Context, out, progress io.Writer, l layout.Layout) error {
 	status, err := control.Dial(l.Control()).Status(ctx)
 	if errors.Is(err, control.ErrNotRunning) {
-		return fmt.Errorf("%w; start it with: proa up%s", err, datadir.Flag(l.Data))
+		return fmt.Errorf("%w; start it with: %s", err, datadir.Reader(l.Data).Line(advice.Run("up")))
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -44,7 +45,7 @@ func Main(args []string, servers Servers) int {
 	case errors.As(err, &exit):
 		return int(exit)
 	case !errors.Is(err, process.ErrReported):
-		fmt.Fprintln(os.Stderr, "error:", printable.Block(withSelection(err.Error(), selected.found.Data))) // errors may contain untrusted text
+		fmt.Fprintln(os.Stderr, "error:", printable.Block(datadir.Reader(selected.found.Data).Render(err))) // errors may contain untrusted text
 	}
 	return 1
 }

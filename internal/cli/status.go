@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -95,7 +96,7 @@ func printStatus(w io.Writer, s control.Status, format output) error {
 		return writeJSON(w, s)
 	}
 	if !s.Running {
-		_, err := fmt.Fprintf(w, "proa is not running (data in %s). Start it with: proa up%s\n", s.DataDir, datadir.Flag(s.DataDir))
+		_, err := fmt.Fprintf(w, "proa is not running (data in %s). Start it with: %s\n", s.DataDir, datadir.Reader(s.DataDir).Line(advice.Run("up")))
 		return err
 	}
 	for _, line := range describe(s, stateOf(s)) {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestStatusShowsOnlyPresentComponents(t *testing.T) {
+	t.Setenv("PROA_ROOTLESS", "1") // no sudo, however the test was started
 	base := control.Status{Running: true, Ready: true, PID: 1, KeeperPID: 2, Node: "n", DataDir: "/d", CRISocket: "/s", Version: "v"}
 	for name, c := range map[string]struct {
 		change func(*control.Status)
@@ -49,5 +50,13 @@ func TestTwoServersAreWarnedAbout(t *testing.T) {
 		if got := serversText(control.Status{Servers: c.servers, Quorum: c.quorum}); got != c.wantText {
 			t.Errorf("%v: %q, want %q", c.servers, got, c.wantText)
 		}
+	}
+}
+
+func TestStatusSuggestsSudoForASystemCluster(t *testing.T) {
+	t.Setenv("SUDO_UID", "1000")
+	var out strings.Builder
+	if err := printStatus(&out, control.Status{DataDir: "/var/lib/proa.d/dev"}, ""); err != nil || !strings.HasSuffix(out.String(), ": sudo proa up --name dev\n") {
+		t.Errorf("got %q, %v", out.String(), err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -130,7 +131,7 @@ func (r request) withSaved(cmd *cobra.Command) (c config.Config, current setting
 		return c, nil, err
 	}
 	if r, err = r.over(inherited); err != nil {
-		return c, nil, fmt.Errorf("the saved setting %w; pass another value, or restore the defaults with `proa up --reset`", err)
+		return c, nil, advice.Errorf("the saved setting %w; pass another value, or restore the defaults with %s", err, advice.Run("up --reset"))
 	}
 	notices := cmd.ErrOrStderr()
 	if cluster := config.PeekCluster(r.Layout); cluster.ID != "" || cluster.Server != "" {
@@ -167,7 +168,7 @@ func secretsFlag(f *pflag.FlagSet) {
 	f.Func(persist.SecretsFlag, "file with the flags that contain credentials", func(path string) error {
 		secrets, err := persist.Load(path)
 		if err == nil && secrets == nil {
-			return errors.New("the file is missing; `proa up` writes it again")
+			return advice.Errorf("the file is missing; %s writes it again", advice.Run("up"))
 		}
 		return errors.Join(err, secrets.Fill(f))
 	})

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/volumes"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -37,7 +37,7 @@ func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layou
 		}
 	case <-ctx.Done():
 	}
-	return errors.New("nothing was changed; `proa backup FILE --volumes` saves the volumes")
+	return advice.Errorf("nothing was changed; %s saves the volumes", advice.Run("backup FILE --volumes"))
 }
 
 // reportDeletedVolumes prints the volumes of a node that is about to be purged.

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
@@ -58,7 +59,7 @@ func ReadCluster(path string) (c Cluster, err error) {
 		return Cluster{}, fmt.Errorf("read cluster: %w", err)
 	}
 	if err := json.Unmarshal(data, &c); err != nil || c.Node == "" {
-		return Cluster{}, fmt.Errorf("%w: %s can't be read. %s", errCorrupt, path, restoreSettings)
+		return Cluster{}, fmt.Errorf("%w: %s can't be read. %w", errCorrupt, path, errRestoreSettings)
 	}
 	return c, c.Check(filepath.Dir(path))
 }
@@ -80,14 +81,9 @@ func (c Cluster) URL() string {
 	return "https://127.0.0.1:" + strconv.Itoa(c.APIPort)
 }
 
-// RanBefore reports whether an earlier start created the cluster's state, which is the case if c has an ID. Older
-// releases wrote no ID, so RanBefore also checks for the kubeconfig, which is written only after the state exists.
+// RanBefore reports whether an earlier start created the cluster's state.
 func (c Cluster) RanBefore(l layout.Layout) bool {
-	if c.ID != "" {
-		return true
-	}
-	_, err := os.Stat(l.Kubeconfig())
-	return err == nil
+	return c.ID != "" || migrate.ClusterWithoutID(l.Kubeconfig())
 }
 
 // ClusterFile serializes changes to cluster.json while a server is running.

@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // LoadCluster reads cluster.json and applies the requested flags to it. For a new cluster it creates the file, with
@@ -50,7 +51,8 @@ func (c Cluster) with(want Config) (Cluster, error) {
 	// or when its systemd unit still has the original join flags.
 	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0):
 	case want.Join.Server != "" && c.Server == "":
-		return Cluster{}, errors.New("the data directory already holds a cluster: choose another directory with --data-dir, or delete the cluster with `proa down --purge`")
+		return Cluster{}, advice.Errorf("the data directory already holds a cluster: choose another directory with --data-dir, or delete the cluster with %s",
+			advice.Run("down --purge"))
 	case want.Join.Server != "":
 		c.Server = want.Join.Server
 	case want.APIPort != 0 && c.Server != "":
@@ -108,7 +110,8 @@ func createCluster(path string, want Config, network Network, others []podnet.Ra
 // errCorrupt means that a file in the data directory is corrupt or missing.
 var errCorrupt = errors.New("the data directory is corrupt")
 
-const restoreSettings = "The file holds only the cluster's settings; the state is not affected. `proa restore --settings` brings the settings back from the latest snapshot"
+var errRestoreSettings = advice.Errorf("The file holds only the cluster's settings; the state is not affected. %s brings the settings back from the latest snapshot",
+	advice.Run("restore --settings"))
 
 // checkNoCluster returns an error if a directory that lacks cluster.json still holds etcd data or keys. Creating a new
 // cluster.json there would assign address ranges that do not match the stored objects.
@@ -116,5 +119,5 @@ func checkNoCluster(l layout.Layout) error {
 	if !l.HoldsCluster() {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is missing, though the directory holds a cluster. %s", errCorrupt, l.Cluster(), restoreSettings)
+	return fmt.Errorf("%w: %s is missing, though the directory holds a cluster. %w", errCorrupt, l.Cluster(), errRestoreSettings)
 }

@@ -30,6 +30,7 @@ var pathExceptions = map[string]string{
 	"cluster/enclave/namespaces.go":        "pins namespaces in the run directory",
 	"cluster/lifecycle/ephemeral.go":       "mounts a tmpfs on a new data directory",
 	"cluster/rootless/":                    "arranges the host's directories in a user namespace, with the caller's own permissions",
+	"config/migrate/sandbox_linux.go":      "unmounts the root directory of a pause process",
 	"diagnose/doctor/storage.go":           "mounts an overlay in a private temporary directory",
 	"node/hostdirs/dirs.go":                "unmounts the kubelet's fixed paths",
 	"node/hostdirs/mounts.go":              "mounts the node's directories at the kubelet's fixed paths",

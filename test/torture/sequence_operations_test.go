@@ -211,7 +211,7 @@ func (s *site) recover(h *host, op *operation) {
 	if op.variant == 2 {
 		s.erase(others[0])
 	}
-	s.awaitOutput(h, "proa status", "(no quorum)", "`proa recover`")
+	s.awaitOutput(h, "proa status", "(no quorum)", "proa recover` here")
 	s.complete(s.startInterrupted(h, "proa recover", op.cut, "etcd/force-new-cluster", "etcd/recovering", "etcd/member/incarnation", "kubeconfig"))
 	s.continuesAlone(h)
 }

@@ -150,7 +150,7 @@ func (s *site) complete(c *invocation) string {
 // quoted returns the command in backquotes that begins with prefix, and fails the test if the message has none.
 func (s *site) quoted(message, prefix string) string {
 	s.Helper()
-	m := regexp.MustCompile("`(" + regexp.QuoteMeta(prefix) + "[^`]*)`").FindStringSubmatch(message)
+	m := regexp.MustCompile("`(?:sudo )?(" + regexp.QuoteMeta(prefix) + "[^`]*)`").FindStringSubmatch(message)
 	if m == nil {
 		s.Fatalf("the message does not name `%s`:\n%s", prefix, message)
 	}
@@ -161,7 +161,7 @@ func (s *site) quoted(message, prefix string) string {
 // command to run next on that host.
 func (s *site) follow(h *host, failed, message string) (next string) {
 	s.Helper()
-	mentions := func(text string) bool { return strings.Contains(message, text) }
+	mentions := func(text string) bool { return strings.Contains(strings.ReplaceAll(message, "`sudo ", "`"), text) }
 	joinAsServer := func() string {
 		return printedJoin.FindString(s.eventually(s.workingServer(h), s.quoted(message, "proa token create --server")))
 	}

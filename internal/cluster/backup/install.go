@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -47,7 +48,8 @@ func Resume(l layout.Layout) error {
 		return nil
 	}
 	if !l.HoldsCluster() {
-		return fmt.Errorf("a restore into %s was interrupted: run `proa restore FILE` or `proa up --from` again, or remove %s to create a new cluster", l.Data, staging)
+		return advice.Errorf("a restore into %s was interrupted: run %s or `proa up --from` again, or remove %s to create a new cluster",
+			l.Data, advice.Run("restore FILE"), staging)
 	}
 	if err := os.RemoveAll(staging); err != nil {
 		return fmt.Errorf("clean up after an interrupted restore: %w", err)
@@ -164,7 +166,7 @@ func syncDisk(dir string) error {
 func explain(err error, outcome string) error {
 	switch {
 	case errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("%w\n%s. Use another backup, or one of the snapshots that `proa restore` lists", err, outcome)
+		return advice.Errorf("%w\n%s. Use another backup, or one of the snapshots that %s lists", err, outcome, advice.Run("restore"))
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("%w\n%s. A restore needs space for the whole backup: free some space, or set --data-dir to a directory on another disk", err, outcome)
 	}

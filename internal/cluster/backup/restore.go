@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
@@ -127,7 +128,7 @@ func fits(info Info, l layout.Layout) error {
 	if err != nil || json.Unmarshal(data, &have) != nil || have.ID == "" || info.VolumesOnly && info.Cluster == "" || have.ID == info.Cluster {
 		return nil // no conflict: the cluster IDs match, or one of them is unknown, as on an agent
 	}
-	return fmt.Errorf("%s holds another cluster: choose another directory with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
+	return advice.Errorf("%s holds another cluster: choose another directory with --data-dir, or remove that cluster with %s", l.Data, advice.Run("down --purge"))
 }
 
 // removeUnwanted deletes the staged files that a settings-only restore must not install.

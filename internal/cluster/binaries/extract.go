@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
@@ -31,7 +32,7 @@ func extract(payload fs.FS, l layout.Layout) (string, error) {
 		}
 		path := filepath.Join(dir, name)
 		if have, _ := os.ReadFile(path); bytes.Equal(have, want) {
-			err = os.Chmod(path, binaryMode) // earlier releases made the file executable only by root
+			err = migrate.PrivateHelper(path, binaryMode)
 		} else {
 			err = atomicfile.Write(path, want, binaryMode)
 		}

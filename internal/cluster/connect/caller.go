@@ -14,14 +14,15 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // AsCaller connects to a cluster on this host using the caller's kubeconfig files. It is for users who lack permission
 // to open the control socket. It considers only this cluster's contexts, and prefers the current one.
 func AsCaller(files []string, l layout.Layout) (*Cluster, error) {
-	// Any user can stat the control socket, so a missing socket means that the server is not running.
-	if datadir.NeedsRoot(l) && !fspath.Exists(l.Control()) {
+	// Any user can see whether the server has its socket and its lock.
+	if datadir.NeedsRoot(l) && (!fspath.Exists(l.Control()) || !filelock.Held(l.Lock())) {
 		return nil, control.ErrNotRunning
 	}
 	contexts := slices.DeleteFunc(kubeconfig.Entries(files), func(e kubeconfig.Entry) bool { return e.DataDir != l.Data })

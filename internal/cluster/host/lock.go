@@ -23,7 +23,7 @@ const lockTimeout = 30 * time.Second
 // the lock when the process exits.
 //
 // The lock is taken on the "node" subdirectory, so it works without /run and on a full disk. (Package rootless already
-// locks the data directory itself.) For compatibility with older releases, a file in the run directory is locked too.
+// locks the data directory itself.) A file in the run directory is locked too, where every user can see it.
 // Each lock is skipped if its directory does not exist.
 func Lock(ctx context.Context, l layout.Layout) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -9,6 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // SelectRuntime resolves the container runtime and the CNI plugins, and records the choice in saved and in cluster.json.
@@ -51,5 +51,6 @@ func checkNoPods(l layout.Layout, before, now config.CNI) error {
 	if attached == 0 {
 		return nil
 	}
-	return fmt.Errorf("--cni-conf-dir: %d pods on this node still use the previous network: stop them with `proa down`, then start the cluster again with the new one", attached)
+	return advice.Errorf("--cni-conf-dir: %d pods on this node still use the previous network: stop them with %s, then start the cluster again with the new one",
+		attached, advice.Run("down"))
 }

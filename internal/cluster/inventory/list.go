@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/order"
 )
@@ -117,15 +118,15 @@ func inspect(l layout.Layout, contexts []kubeconfig.Entry) Cluster {
 	return c
 }
 
-// Running reports whether the cluster's server is running. If the caller lacks permission to connect, Running only
-// checks that the control socket exists.
+// Running reports whether the cluster's server is running. If the caller lacks permission to connect, Running checks
+// the cluster's lock, because a server that has failed or was killed leaves its socket behind.
 func Running(l layout.Layout) bool {
 	conn, err := net.Dial("unix", l.Control())
 	if err == nil {
 		conn.Close()
 		return true
 	}
-	return errors.Is(err, fs.ErrPermission) && fspath.Exists(l.Control())
+	return errors.Is(err, fs.ErrPermission) && fspath.Exists(l.Control()) && filelock.Held(l.Lock())
 }
 
 // inMemory returns the data directories of ephemeral clusters. It finds them by their tmpfs mounts, which every user

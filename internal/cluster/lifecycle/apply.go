@@ -9,12 +9,14 @@ import (
 	"slices"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // Start runs `proa ARGS` in the background, and waits until its node is Ready. A server that is running with other
@@ -59,7 +61,7 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 		return status, err
 	}
 	if running != nil && running.inUnit && c.NoService {
-		fmt.Fprintln(progress, "The server still runs as a systemd service. To apply --service=false, run `proa down` first")
+		fmt.Fprintln(progress, datadir.Reader(c.Layout.Data).Sprintf("The server still runs as a systemd service. To apply --service=false, run %s first", advice.Run("down")))
 	}
 	if managed && slices.Contains(c.Addons, addons.None) {
 		awaitAddonRemoval(ctx, progress, c.Layout)

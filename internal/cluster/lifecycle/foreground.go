@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/proa-project/proa/internal/cluster/cleanup"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
@@ -39,7 +40,7 @@ func Foreground(ctx context.Context, c config.Config, run config.RunFunc) error 
 	err := run(ctx, c, hooks)
 	removeRemains(context.WithoutCancel(ctx))
 	if err != nil {
-		report(startup.ErrorLine(err))
+		report(startup.ErrorLine(datadir.Reader(c.Layout.Data).Render(err)))
 		return err
 	}
 	return nil

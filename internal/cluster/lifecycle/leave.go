@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -59,7 +60,8 @@ func checkAbandon(running []join.Sighting) error {
 	if len(running) == 0 || slices.ContainsFunc(running, isReady) {
 		return nil
 	}
-	return fmt.Errorf("the server at %s has no quorum, and may need this one for it. Run `proa up` here and on other stopped servers first, or `proa recover` there", running[0].Addr)
+	return advice.Errorf("the server at %s has no quorum, and may need this one for it. Run %s here and on other stopped servers first, or `proa recover` there",
+		running[0].Addr, advice.Run("up"))
 }
 
 // fellowServers returns the other running servers whose etcd member list may still include this server.

@@ -7,6 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // LocalNodeStart returns the shell command that starts the node in l, if that is a local node (an additional node on a
@@ -16,14 +17,15 @@ func LocalNodeStart(l layout.Layout) (command string, local bool) {
 	if server == "" {
 		return "", false
 	}
-	return fmt.Sprintf("proa up%s && proa node start %s%[1]s", datadir.Flag(server), filepath.Base(l.Data)), true
+	reader := datadir.Reader(server)
+	return reader.Line(advice.Run("up")) + " && " + reader.Line(advice.Run("node start "+filepath.Base(l.Data))), true
 }
 
 // RejectLocalNode returns an error if l belongs to an additional node on a server's host. Only that server may start
 // and stop such a node.
 func RejectLocalNode(l layout.Layout) error {
 	if server := host.ServerOf(l); server != "" {
-		return fmt.Errorf("%s is a local node of the cluster in %s: manage it with `proa node%s`", l.Data, server, datadir.Flag(server))
+		return fmt.Errorf("%s is a local node of the cluster in %s: manage it with `%s`", l.Data, server, datadir.Reader(server).Line(advice.Run("node")))
 	}
 	return nil
 }

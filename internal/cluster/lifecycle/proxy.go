@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -47,7 +49,7 @@ func SaveProxy(w io.Writer, l layout.Layout, running bool) error {
 		return nil
 	}
 	if running {
-		fmt.Fprintln(w, "This applies to image pulls immediately, and to webhooks and credential providers after `proa restart`")
+		fmt.Fprintln(w, datadir.Reader(l.Data).Sprintf("This applies to image pulls immediately, and to webhooks and credential providers after %s", advice.Run("restart")))
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -48,13 +49,15 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	case !fspath.Exists(l.Etcd()):
 		return nil, fmt.Errorf("%s has no embedded etcd: run `proa recover` on a server that has the cluster's state", l.Data)
 	case !etcd.HasState(l.Etcd()) && !fspath.Exists(l.ForceNewCluster()):
-		return nil, fmt.Errorf("%s has no state to recover: run `proa recover` on another server, or `proa restore latest` here if no server has the state", l.Etcd())
+		return nil, advice.Errorf("%s has no state to recover: run `proa recover` on another server, or %s here if no server has the state",
+			l.Etcd(), advice.Run("restore latest"))
 	}
 	others := join.OtherServers(l.Node())
 	if !force {
 		local := survey(ctx, []string{strings.TrimPrefix(config.PeekCluster(l).URL(), "https://")}, l.CA())
 		if err := checkRecovery(etcd.CheckCurrent(l.Etcd()), local, survey(ctx, others, l.CA())); err != nil {
-			return nil, fmt.Errorf("%w\nNothing was changed. `proa recover --force` continues with this server's state alone, and discards changes that exist only on other servers", err)
+			return nil, advice.Errorf("%w\nNothing was changed. %s continues with this server's state alone, and discards changes that exist only on other servers",
+				err, advice.Run("recover --force"))
 		}
 	}
 	if err := ctx.Err(); err != nil { // if cancelled, the probes above may have missed running servers
@@ -87,10 +90,11 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 func checkRecovery(superseded error, local, others []join.Sighting) error {
 	switch {
 	case slices.ContainsFunc(slices.Concat(local, others), isReady):
-		return errors.New("the cluster has a quorum and needs no recovery. To remove a lost server, run `kubectl delete node NAME`; to start this one, `proa up`")
+		return advice.Errorf("the cluster has a quorum and needs no recovery. To remove a lost server, run `kubectl delete node NAME`; to start this one, %s",
+			advice.Run("up"))
 	case len(others) > 0:
-		return fmt.Errorf("the server at %s is running and may have newer state. If this one is stopped, `proa up` may restore the quorum. "+
-			"Otherwise choose one server, run `proa down` on the others, and recover the chosen one", others[0].Addr)
+		return advice.Errorf("the server at %s is running and may have newer state. If this one is stopped, %s may restore the quorum. "+
+			"Otherwise choose one server, run `proa down` on the others, and recover the chosen one", others[0].Addr, advice.Run("up"))
 	}
 	return superseded
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/control"
-	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/cluster/startup"
@@ -21,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/persist"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -41,7 +41,7 @@ func Restart(ctx context.Context, progress io.Writer, l layout.Layout) (control.
 	if err != nil {
 		return control.Status{}, fmt.Errorf("the server was left running, because it would fail to start again: %w", err)
 	}
-	adoptSettings(ctx, l)
+	migrateUnsavedFlags(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, old.pid) {
 		err = unit.Restart(ctx, progress)
 	} else {
@@ -62,7 +62,7 @@ func StopKeepingPods(ctx context.Context, l layout.Layout) error {
 	if err != nil {
 		return err
 	}
-	adoptSettings(ctx, l)
+	migrateUnsavedFlags(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, running.pid) {
 		return unit.Pause(ctx)
 	}
@@ -77,7 +77,7 @@ func RunsDetached(l layout.Layout) bool {
 
 // NotRunning returns the error for a command that needs a running server. It wraps control.ErrNotRunning.
 func NotRunning(l layout.Layout) error {
-	return fmt.Errorf("%w in %s: start it with `%s up%s`", control.ErrNotRunning, l.Data, process.CommandName(), datadir.Flag(l.Data))
+	return fmt.Errorf("%w in %s: start it with %s", control.ErrNotRunning, l.Data, withThisBinary(l, "up"))
 }
 
 // serverProcess is a running server or agent.
@@ -129,7 +129,7 @@ func (p serverProcess) restartDetached(ctx context.Context, progress io.Writer, 
 			return cmd.Process.Release()
 		}
 		if ctx.Err() != nil {
-			return errors.New("interrupted; the server continues to start: see `proa status`")
+			return advice.Errorf("interrupted; the server continues to start: see %s", advice.See("status"))
 		}
 		_ = cmd.Wait() // the server exits after it has reported an error
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -55,7 +56,7 @@ func FindBackup(l layout.Layout, name string) (string, error) {
 		return "", fmt.Errorf("%s has no snapshots; specify a file created by `proa backup`", l.Data)
 	}
 	if !fspath.Exists(name) {
-		return "", fmt.Errorf("there is no file %s, and no snapshot of that name; `proa restore` lists the snapshots", name)
+		return "", advice.Errorf("there is no file %s, and no snapshot of that name; %s lists the snapshots", name, advice.Run("restore"))
 	}
 	return filepath.Abs(name)
 }

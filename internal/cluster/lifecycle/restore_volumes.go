@@ -9,6 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -24,7 +25,7 @@ func RestoreVolumes(ctx context.Context, c RestoreConfig, node string) (Restored
 	case own != "" && node != "" && node != own:
 		return Restored{}, fmt.Errorf("this is node %s: restore the volumes of node %s on its own host", own, node)
 	case fspath.Exists(c.Layout.KeeperSocket()):
-		return Restored{}, errors.New("pods may still be using the volumes: stop them with `proa down` first")
+		return Restored{}, advice.Errorf("pods may still be using the volumes: stop them with %s first", advice.Run("down"))
 	}
 	if err := c.Layout.Make(); err != nil {
 		return Restored{}, err

@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -28,7 +29,7 @@ func reportDifference(w io.Writer, l layout.Layout, running control.Status, want
 	if unused := unusedFlags(args, settings.Changes(nil, recordedSettings(l), wanted)); len(unused) > 0 {
 		fmt.Fprintf(w, "Warning: the server is already running without %s, and this command cannot change its flags. Restart it with them where it was started\n", unused)
 	} else if running.Version != version.Proa {
-		fmt.Fprintf(w, "The server is still running %s. To switch to %s, run `%s restart%s` (pods keep running)\n", running.Version, version.Proa, process.CommandName(), datadir.Flag(l.Data))
+		fmt.Fprintf(w, "The server is still running %s. To switch to %s, run %s (pods keep running)\n", running.Version, version.Proa, withThisBinary(l, "restart"))
 	}
 }
 
@@ -44,5 +45,12 @@ func unusedFlags(running []string, wanted settings.Values) settings.Values {
 
 // stopCommand returns the shell command that stops the server and leaves its pods running.
 func stopCommand(l layout.Layout) string {
-	return fmt.Sprintf("`%s down --keep-pods%s`", process.CommandName(), datadir.Flag(l.Data))
+	return withThisBinary(l, "down --keep-pods")
+}
+
+// withThisBinary suggests a command of the running binary, which may be newer than the one on the PATH.
+func withThisBinary(l layout.Layout, args string) string {
+	reader := datadir.Reader(l.Data)
+	reader.Binary = process.CommandName()
+	return reader.Sprintf("%s", advice.Run(args))
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/control"
@@ -18,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
-	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -35,14 +34,13 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, process.ErrNotRoot
 	case err != nil:
-		err = fmt.Errorf("%w\nTo start with the defaults, run `proa up --reset%s`", err, datadir.Flag(l.Data))
+		err = fmt.Errorf("%w\nTo start with the defaults, run `%s`", err, datadir.Reader(l.Data).Line(advice.Run("up --reset")))
 	case running != nil && (saved == nil || hasStarted(ctx, l)):
 		// Prefer the running server's flags. They may be missing from the settings file if `proa up` was killed before
 		// saving them, or if an older release started the server.
 		saved = saved.With(running.command.Flags)
-	case saved == nil: // older releases stored the flags only in the systemd unit
-		command, _ := persist.ParseCommand(l, service.For(l).Arguments())
-		saved = command.Flags
+	case saved == nil:
+		saved = flagsInUnit(l)
 	}
 	return saved.Only(settings.Saved.Has).With(recorded), err
 }
@@ -84,21 +82,6 @@ func saveSettings(warnings io.Writer, l layout.Layout, started persist.Command) 
 	}
 	if err := persist.Save(persist.Path(l), flags); err != nil {
 		fmt.Fprintln(warnings, "Warning: the settings are not saved for the next start:", err)
-	}
-}
-
-// adoptSettings creates settings.json for a server started by an older release, which kept its flags only in the
-// process arguments and the systemd unit. It must be called before the server is stopped.
-func adoptSettings(ctx context.Context, l layout.Layout) {
-	if fspath.Exists(persist.Path(l)) || !l.HoldsCluster() {
-		return
-	}
-	current, err := Settings(ctx, l)
-	if flags := current.Only(settings.Saved.Has); len(flags) > 0 {
-		err = persist.Save(persist.Path(l), flags)
-	}
-	if err != nil {
-		slog.Warn("The settings are not saved for the next start", "err", err)
 	}
 }
 

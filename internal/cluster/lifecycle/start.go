@@ -26,6 +26,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -59,14 +60,16 @@ func checkRequest(ctx context.Context, c config.Config) error {
 		return err
 	case status.APIServer == "": // the server is still starting
 	case c.Join.Server != "" && status.Kubeconfig != "":
-		return fmt.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
-			"For another cluster, name another directory with --data-dir, or run `proa down --purge` first", c.Layout.Data, stopCommand(c.Layout))
+		return advice.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
+			"For another cluster, name another directory with --data-dir, or run %s first",
+			c.Layout.Data, stopCommand(c.Layout), advice.Run("down --purge"))
 	case c.Join.Server != "" && status.APIServer != c.Join.Server:
-		return fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods keep running). "+
-			"For another cluster, choose another directory with --data-dir, or run `proa down --purge` first",
-			status.APIServer, c.Layout.Data, c.Join.Server, stopCommand(c.Layout))
+		return advice.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods keep running). "+
+			"For another cluster, choose another directory with --data-dir, or run %s first",
+			status.APIServer, c.Layout.Data, c.Join.Server, stopCommand(c.Layout), advice.Run("down --purge"))
 	case c.APIPort != 0 && !strings.HasSuffix(status.APIServer, fmt.Sprintf(":%d", c.APIPort)):
-		return fmt.Errorf("the cluster in %s is already running, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
+		return advice.Errorf("the cluster in %s is already running, with its API server at %s; run %s first to change --api-port",
+			c.Layout.Data, status.APIServer, advice.Run("down"))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package rootless
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
@@ -41,7 +41,7 @@ func HostSocket(domain, typ int) (fd int, err error) {
 func requestSocket(broker string, domain, typ int) (fd int, err error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: broker})
 	if err != nil {
-		return -1, fmt.Errorf("reach the host's network (`proa down` and `proa up` restore the connection): %w", err)
+		return -1, advice.Errorf("reach the host's network (%s and %s restore the connection): %w", advice.Run("down"), advice.Run("up"), err)
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(brokerTimeout))

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
@@ -86,7 +87,7 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 		return r, made, err
 	}
 	if r.Network.alive() {
-		return r, made, fmt.Errorf("port %d is forwarded to this cluster; run `proa down` first to change --api-port", r.APIPort)
+		return r, made, advice.Errorf("port %d is forwarded to this cluster; run %s first to change --api-port", r.APIPort, advice.Run("down"))
 	}
 	if r.Network, err = startNetwork(ctx, r.Holder.PID, c.APIPort); err != nil {
 		if made {

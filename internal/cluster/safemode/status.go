@@ -7,6 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -23,13 +24,13 @@ func (s State) AddTo(status control.Status, l layout.Layout) control.Status {
 	if status.Problem != "" {
 		status.Problem = "; also, " + status.Problem
 	}
-	status.Problem = describe(*status.SafeMode, l.ServerLog()) + status.Problem
+	status.Problem = describe(*status.SafeMode, l) + status.Problem
 	return status
 }
 
-func describe(m control.SafeMode, log string) string {
+func describe(m control.SafeMode, l layout.Layout) string {
 	paused := cmp.Or(map[string]string{Everything: "everything but the API", Controllers: "every controller"}[m.Paused], m.Paused)
-	where, remedy := "", "Look for the cause in "+log
+	where, remedy := "", "Look for the cause in "+l.ServerLog()
 	if m.Component != "" {
 		where = " in " + m.Component
 	}
@@ -40,6 +41,6 @@ func describe(m control.SafeMode, log string) string {
 			remedy += " (a pod needs kubectl delete --force)"
 		}
 	}
-	return fmt.Sprintf("it is in safe mode after %d crashes (%s%s): %s is paused, and running pods are not touched. %s, then run `%s`",
-		m.Crashes, m.Reason, where, paused, remedy, m.Resume)
+	return datadir.Reader(l.Data).Sprintf("it is in safe mode after %d crashes (%s%s): %s is paused, and running pods are not touched. %s, then run %s",
+		m.Crashes, m.Reason, where, paused, remedy, advice.Run("resume"))
 }

@@ -65,4 +65,4 @@ func progressTo(l layout.Layout) io.WriteCloser {
 }
 
 // ErrorLine encodes a startup failure as one line for Reporter.
-func ErrorLine(err error) string { return "error: " + strings.ReplaceAll(err.Error(), "\n", lineBreak) }
+func ErrorLine(text string) string { return "error: " + strings.ReplaceAll(text, "\n", lineBreak) }

@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/registry"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
@@ -66,7 +67,7 @@ func checkTarget(l, from layout.Layout) (exists bool, err error) {
 	case config.PeekCluster(l).Template == from.Data:
 		return true, nil
 	case l.HoldsCluster():
-		return false, fmt.Errorf("%s already holds a cluster that is not a copy of this template: choose another --name, or delete that cluster with `proa down --purge%s`", l.Data, datadir.Flag(l.Data))
+		return false, fmt.Errorf("%s already holds a cluster that is not a copy of this template: choose another --name, or delete that cluster with `%s`", l.Data, datadir.Reader(l.Data).Line(advice.Run("down --purge")))
 	}
 	return false, l.CheckUsable()
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/trust"
@@ -109,7 +110,7 @@ func (s *source) check() error {
 	case err != nil:
 		return err
 	case s.lock != nil && (backup.Installing(s.Layout) || !c.RanBefore(s.Layout) && c.Server == ""):
-		return fmt.Errorf("the source cluster is incomplete: run `proa up%s` first", datadir.Flag(s.Data))
+		return fmt.Errorf("the source cluster is incomplete: run `%s` first", datadir.Reader(s.Data).Line(advice.Run("up")))
 	case s.lock != nil && c.EtcdPort != 0:
 		return errors.New("the source is a stopped server that may be behind the cluster's other servers: start it, or copy a backup")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -27,7 +28,7 @@ func UseCluster(l layout.Layout) error {
 	case errors.Is(err, fs.ErrNotExist) && fspath.Exists(l.Cluster()):
 		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("there is no cluster in %s; start one with: proa up%s", l.Data, datadir.Flag(l.Data))
+		return fmt.Errorf("there is no cluster in %s; start one with: %s", l.Data, datadir.Reader(l.Data).Line(advice.Run("up")))
 	case errors.Is(err, fs.ErrPermission):
 		return process.ErrNotRoot
 	case err != nil:

@@ -1,16 +1,13 @@
 package layout
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/proa-project/proa/internal/sys/account"
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -44,25 +41,14 @@ func (l Layout) RecordUsers() error {
 }
 
 // users returns who has started the cluster. A service has no caller, and must still accept their files.
-func (l Layout) users() (users trust.Users) {
+func (l Layout) users() trust.Users {
 	if m, _ := l.readMarker(); m.users != nil {
 		return m.users
 	}
-	// Older releases kept no list, but added the cluster to a kubeconfig in each caller's home directory.
-	var paths []string
-	if data, byRoot, _ := readRecord(l.KubeconfigFiles()); !byRoot || json.Unmarshal(data, &paths) != nil {
-		return nil
+	if data, byRoot, _ := readRecord(l.KubeconfigFiles()); byRoot {
+		return migrate.UnlistedUsers(data)
 	}
-	for _, path := range paths {
-		info, err := os.Lstat(path)
-		if err != nil {
-			continue
-		}
-		if u, err := account.ByID(strconv.Itoa(trust.Owner(info))); err == nil && u.HomeDir != "" && strings.HasPrefix(path, u.HomeDir+"/") {
-			users = append(users, trust.Owner(info))
-		}
-	}
-	return users
+	return nil
 }
 
 // isOnlyWritable reports whether err objects to nothing but the mode of the data directory itself.

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 const (
@@ -93,7 +95,7 @@ func DataDirs(runDir string) ([]string, error) {
 // the directory, or if a name that proa needs is taken.
 func (l Layout) Claim() error {
 	if l.purging() {
-		return fmt.Errorf("the cluster in %s is partly deleted: run `proa down --purge` again to finish", l.Data)
+		return advice.Errorf("the cluster in %s is partly deleted: run %s again to finish", l.Data, advice.Run("down --purge"))
 	}
 	if err := l.Protect(); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
@@ -98,22 +98,9 @@ func (l Layout) Used() bool {
 	return err == nil || l.usedWithoutMarker()
 }
 
-// usedWithoutMarker reports whether a release that predates the marker file used the directory, judging by the run
-// symlink or cluster.json.
 func (l Layout) usedWithoutMarker() bool {
-	if target, err := os.Readlink(filepath.Join(l.Data, "run")); err == nil {
-		parent := filepath.Dir(target)
-		_, err := strconv.ParseUint(filepath.Base(target), 16, 32)
-		if err == nil && (parent == RunDir || filepath.Base(parent) == filepath.Base(l.UserRun())) {
-			return true
-		}
-	}
-	var settings struct {
-		Node   string
-		Ranges json.RawMessage
-	}
-	data, _, err := readRecord(l.Cluster())
-	return err == nil && json.Unmarshal(data, &settings) == nil && settings.Node != "" && settings.Ranges != nil
+	cluster, _, _ := readRecord(l.Cluster()) // a file that cannot be read is no evidence
+	return migrate.UnmarkedDirectory(l.Data, cluster)
 }
 
 // mark creates the marker file, or adds the current users to it.

@@ -3,6 +3,8 @@ package settings
 import (
 	"fmt"
 	"strings"
+
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // Change is the rule for changing a setting of an existing cluster. The zero value allows every change.
@@ -29,7 +31,7 @@ func whileStopped(reason string) Change {
 		if !running {
 			return nil
 		}
-		return fmt.Errorf("%s: run `proa down` first", reason)
+		return advice.Errorf("%s: run %s first", reason, advice.Run("down"))
 	}}
 }
 

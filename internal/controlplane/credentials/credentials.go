@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // FrontProxyName is the common name of the API server's front proxy certificate, as in kubeadm.
@@ -58,7 +59,8 @@ type Issued struct {
 func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	keyring, err := pki.OpenKeyring(dir, exists)
 	if errors.Is(err, pki.ErrLost) {
-		return nil, fmt.Errorf("%w\nNo client can authenticate without it. `proa restore --settings` restores the keys from the latest snapshot and keeps the cluster state", err)
+		return nil, advice.Errorf("%w\nNo client can authenticate without it. %s restores the keys from the latest snapshot and keeps the cluster state",
+			err, advice.Run("restore --settings"))
 	}
 	if err != nil {
 		return nil, err

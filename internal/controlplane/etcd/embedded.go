@@ -138,7 +138,7 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	s.witness = newWitness(c, s.Halt)
 	s.solitary.Store(IsSolitary(c.Dir))
 	if err = s.launch(ctx, c, log.WithOptions(zap.WithPanicHook(lostLogHook(s.haltStuck)), s.streams.reconnectInactivePeers())); err == nil {
-		err = s.clearStaleSolitary()
+		err = s.migrateStaleSolitary()
 	}
 	if err != nil {
 		if s.member != nil && !s.stuck.Load() {

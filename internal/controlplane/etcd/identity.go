@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 )
 
@@ -58,13 +57,8 @@ func (s *Store) identify(ctx context.Context, known string, existing bool) (id s
 		return id, nil
 	}
 	if existing {
-		// Older releases stored no cluster ID, so a missing ID does not prove that etcd is empty. Check for objects.
-		objects, err := s.client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
-		if err != nil {
-			return "", fmt.Errorf("etcd: look for objects: %w", err)
-		}
-		if len(objects.Kvs) == 0 {
-			return "", ErrNoState
+		if err := s.migrateStoreWithoutID(ctx); err != nil {
+			return "", err
 		}
 	}
 	if id = known; id == "" {

@@ -37,12 +37,3 @@ func (s *Store) Solitary() bool { return s.solitary.Load() }
 
 // IsSolitary reports whether the etcd member stored in dir is set up to accept peers, but none has ever joined.
 func IsSolitary(dir string) bool { return fspath.Exists(solitaryPath(dir)) }
-
-// clearStaleSolitary removes the "never had peers" marker file if the member does have peers. That happens if they
-// joined under an older release, which does not maintain the file.
-func (s *Store) clearStaleSolitary() error {
-	if len(s.member.Cluster().Members()) > 1 {
-		return s.clearSolitary()
-	}
-	return nil
-}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/proa-project/proa/internal/network/conntrack"
 	"github.com/proa-project/proa/internal/network/nft"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // Config configures a node's network. ClusterID, Subnets, StateDir and Filter are required.
@@ -238,7 +239,7 @@ func (n *Network) Detach(_ context.Context, sandboxID string) error {
 // Status returns an error if the bridge that holds the node's addresses is missing.
 func (n *Network) Status(context.Context) error {
 	if !linkExists(nodeLinkName(n.config.ClusterID)) {
-		return fmt.Errorf("link %s is gone; run `proa restart` to create it again", nodeLinkName(n.config.ClusterID))
+		return advice.Errorf("link %s is gone; run %s to create it again", nodeLinkName(n.config.ClusterID), advice.Run("restart"))
 	}
 	return nil
 }

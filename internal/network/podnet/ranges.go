@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/network/netdump"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // Ranges are a cluster's pod and Service CIDRs. SecondCluster and SecondService belong to the secondary IP family, and
@@ -322,7 +323,8 @@ func (r Ranges) check(clusterID string, used []route) error {
 			continue
 		}
 		if i := slices.IndexFunc(r.All(), u.inside); i >= 0 {
-			return fmt.Errorf("another cluster on this host uses this cluster's addresses %s (link %s): stop it with `proa down --data-dir DIR`, or delete this cluster (`proa down --purge`) and create it again", r.All()[i], u.link)
+			return advice.Errorf("another cluster on this host uses this cluster's addresses %s (link %s): stop it with `proa down --data-dir DIR`, or delete this cluster (%s) and create it again",
+				r.All()[i], u.link, advice.Run("down --purge"))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/network/netdump"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // rulePriority makes our routing rules precede the rules of VPNs, such as strongSwan (220) and Tailscale (5270).
@@ -85,8 +86,9 @@ func (n *Network) Problem() error {
 func (n *Network) overlappedRange(own netip.Prefix, used []route) error {
 	for _, u := range used {
 		if u.inside(own) && !isOwnLink(n.config.ClusterID, u.link) {
-			return fmt.Errorf("the host has a route to %s over %s, inside the cluster's range %s, so only one of the two networks can use these addresses: "+
-				"remove the route, or delete the cluster (`proa down --purge`) and create it again with other ranges (--cluster-cidr, --service-cidr)", u.to, u.link, own)
+			return advice.Errorf("the host has a route to %s over %s, inside the cluster's range %s, so only one of the two networks can use these addresses: "+
+				"remove the route, or delete the cluster (%s) and create it again with other ranges (--cluster-cidr, --service-cidr)",
+				u.to, u.link, own, advice.Run("down --purge"))
 		}
 	}
 	return nil

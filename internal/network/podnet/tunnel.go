@@ -16,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/network/netdump"
 	"github.com/proa-project/proa/internal/network/nft"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 const (
@@ -185,7 +186,7 @@ func (t *Tunnel) Problem() error {
 	case !t.RequireEncryption || silent == 0:
 		return nil
 	case t.wireguard.missing != nil:
-		return fmt.Errorf("encryption is required, and this host has no WireGuard (%w): run `modprobe wireguard` and `proa restart`", t.wireguard.missing)
+		return advice.Errorf("encryption is required, and this host has no WireGuard (%w): run `modprobe wireguard` and %s", t.wireguard.missing, advice.Run("restart"))
 	default:
 		return fmt.Errorf("encryption is required, and %d of %d other nodes do not respond by WireGuard: check that they have it, and that UDP port %d is open", silent, len(t.peers), wireguardPort)
 	}

@@ -144,10 +144,7 @@ func (s *Service) restore(ctx context.Context) error {
 		c := newContainer(sb, *r, p.keeperContainers[id])
 		s.addContainer(c)
 		s.names[containerName(sb.id, r.Config.Metadata)] = id
-		// Tighten the directory's permissions, because earlier versions of proa let every user traverse it.
-		if err := s.restrictContainerDir(id, sb); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.cfg.Log.Error("Failed to restrict access to a container's root file system", "container", id, "err", err)
-		}
+		s.migratePublicContainerDir(id, sb)
 	}
 	s.clean(ctx, todo)
 	return nil

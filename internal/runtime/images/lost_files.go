@@ -9,7 +9,6 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
-	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // mountedLayer identifies the cached copy of a layer on which a container runs.
@@ -34,17 +33,6 @@ func recordLayers(dir string, lowerDirs []string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, layersFile), data, 0o600)
-}
-
-// recordOldLayers calls recordLayers for a container that an earlier version has created. The caller holds s.users.mu.
-func (s *Store) recordOldLayers(ctx context.Context, dir, imageID string) {
-	if fspath.Exists(filepath.Join(dir, layersFile)) {
-		return
-	}
-	if img, err := s.load(ctx, imageID, true); err == nil {
-		dirs, _ := s.lowerDirs(ctx, img.layers, RootFSOptions{}) // fails only with ID mappings
-		_ = recordLayers(dir, dirs)                              // the disk may be full
-	}
 }
 
 // LostFiles finds the root file systems whose cached layers were modified or deleted after they were prepared. It maps

@@ -272,7 +272,7 @@ func (s *Store) recoverContainers(ctx context.Context) error {
 			return fmt.Errorf("container %s: %w", e.Name(), err)
 		}
 		s.users.add(e.Name(), string(id))
-		s.recordOldLayers(ctx, dir, string(id))
+		s.migrateUnrecordedLayers(ctx, dir, string(id))
 	}
 	s.background(s.deleteUnusedRetained)
 	return nil

@@ -7,12 +7,13 @@ import (
 	"crypto/hpke"
 	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
-var errCannotDecrypt = fmt.Errorf("this server's keys do not decrypt the cluster's keyring: copy pki/%s from another server, or run `proa restore --settings`", pki.KeyringFile)
+var errCannotDecrypt = advice.Errorf("this server's keys do not decrypt the cluster's keyring: copy pki/%s from another server, or run %s",
+	pki.KeyringFile, advice.Run("restore --settings"))
 
 // envelope is a keyring as etcd stores it, inside a layer of encryption with the constant pki.Keyring.Secret.
 //

@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
@@ -37,6 +38,8 @@ const (
 // conflict is a permanent error: this host's node name or pod CIDR conflicts with the cluster's state. Unlike a failed
 // API request, it is not retried.
 type conflict struct{ error }
+
+func (c conflict) Unwrap() error { return c.error }
 
 // ClaimNode checks that this agent's node name and pod CIDR are not in use by another host. If no server responds, it
 // returns nil and keeps checking in the background. Until that check passes, API clients created from member after this
@@ -133,8 +136,9 @@ func (c claim) check(ctx context.Context) error {
 	if alive, err := c.awaitHeartbeat(ctx); !alive {
 		return err
 	}
-	return conflict{fmt.Errorf("node %s is running on the host at %s, and this data directory is a copy of that host's data directory\n"+
-		"To move the node here, run `proa down` there and `proa up` here. To add this host as another node, run `proa down --purge` here, and join it", node.Name, addr)}
+	return conflict{advice.Errorf("node %s is running on the host at %s, and this data directory is a copy of that host's data directory\n"+
+		"To move the node here, run `proa down` there and %s here. To add this host as another node, run %s here, and join it",
+		node.Name, addr, advice.Run("up"), advice.Run("down --purge"))}
 }
 
 // isSilent reports whether the node's Ready condition is Unknown, which means that its heartbeats have stopped.
@@ -175,8 +179,8 @@ func (a Applicant) checkPodCIDRs(nodes []v1.Node) error {
 	for _, n := range nodes {
 		for _, taken := range noderange.RangesOf([]*v1.Node{&n}) {
 			if n.Name != a.Cluster.Node && slices.ContainsFunc(a.Cluster.PodRanges(), taken.Overlaps) {
-				return conflict{fmt.Errorf("node %s now has this host's pod CIDR, %s: copy the volumes in %s that you need, run `proa down --purge` here, and join again",
-					n.Name, taken, a.Config.Layout.Storage())}
+				return conflict{advice.Errorf("node %s now has this host's pod CIDR, %s: copy the volumes in %s that you need, run %s here, and join again",
+					n.Name, taken, a.Config.Layout.Storage(), advice.Run("down --purge"))}
 			}
 		}
 	}
@@ -193,5 +197,6 @@ func CheckOwnPodCIDR(saved config.Cluster, node *v1.Node) error {
 	if len(assigned) == 0 || len(used) == 0 || assigned[0].Addr() == used[0].Addr() { // a CIDR that has grown keeps its first address
 		return nil
 	}
-	return conflict{fmt.Errorf("this host uses the pod CIDR %s, but its Node has %s: run `kubectl delete node %s` on a working server, and `proa up` here", used[0], assigned[0], node.Name)}
+	return conflict{advice.Errorf("this host uses the pod CIDR %s, but its Node has %s: run `kubectl delete node %s` on a working server, and %s here",
+		used[0], assigned[0], node.Name, advice.Run("up"))}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
@@ -57,9 +58,10 @@ func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	outside := errors.Is(err, etcd.ErrSuperseded) || errors.Is(err, etcd.ErrRemoved) || errors.Is(err, errKeysRetired)
 	switch {
 	case errors.Is(err, etcd.ErrStuck):
-		return nil, fmt.Errorf("%w\n%s", err, etcdmember.RestartAdvice)
+		return nil, etcdmember.WithRestartAdvice(err)
 	case errors.Is(err, etcd.ErrDuplicate):
-		return nil, fmt.Errorf("%w\nTo move the server here, run `proa down` there and `proa up` here. To add this host as another node, run `proa down --purge` here, and join it", err)
+		return nil, advice.Errorf("%w\nTo move the server here, run `proa down` there and %s here. To add this host as another node, run %s here, and join it",
+			err, advice.Run("up"), advice.Run("down --purge"))
 	case (lost || outside) && serverKey != "" && a.Config.Join.Server != "":
 		return a.rejoinWithToken(ctx)
 	case outside, len(others) == 0 && errors.Is(err, etcd.ErrOutdated):
@@ -102,9 +104,10 @@ func (a Applicant) copyState(ctx context.Context, others []string, cause error) 
 	seen = slices.DeleteFunc(seen, func(s join.Sighting) bool { return !s.Ready })
 	switch {
 	case len(seen) == 0:
-		return nil, fmt.Errorf("%w\nNo server with a quorum responds at %s. Start the other servers and run `proa up` here again; if too few are left, run `proa recover` on one of them first. "+
+		return nil, advice.Errorf("%w\nNo server with a quorum responds at %s. Start the other servers and run %s here again; if too few are left, run `proa recover` on one of them first. "+
 			"If they have other addresses now, run `proa token create --server` on one, and the command that it prints here. "+
-			"Only if none of them has the state any more, `proa restore latest` goes back to the latest snapshot", cause, strings.Join(others, ", "))
+			"Only if none of them has the state any more, %s goes back to the latest snapshot",
+			cause, strings.Join(others, ", "), advice.Run("up"), advice.Run("restore latest"))
 	case errors.Is(cause, etcd.ErrCorrupt):
 		return nil, fmt.Errorf("%w\nThe other servers have the state. %s", cause, etcdmember.RejoinAdvice)
 	}
@@ -178,8 +181,9 @@ func (a Applicant) checkNodeIP(ctx context.Context) error {
 	if !ip.IsValid() || hostaddr.IsLocal(ip) || len(survey(ctx, a.Config.Layout, []string{netip.AddrPortFrom(ip, uint16(a.Cluster.APIPort)).String()})) == 0 {
 		return nil
 	}
-	return conflict{fmt.Errorf("another server is running at this host's --node-ip, %s\n"+
-		"If this data directory is a copy of that server's, run `proa down --purge` here, and join again. Otherwise set --node-ip to this host's address", ip)}
+	return conflict{advice.Errorf("another server is running at this host's --node-ip, %s\n"+
+		"If this data directory is a copy of that server's, run %s here, and join again. Otherwise set --node-ip to this host's address",
+		ip, advice.Run("down --purge"))}
 }
 
 func sightServer(ctx context.Context, l layout.Layout, server string) (join.Sighting, error) {
@@ -251,7 +255,8 @@ func checkSameCluster(ctx context.Context, c Config) error {
 	if _, err := sightServer(ctx, c.Layout, c.Join.Server); err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s holds a server of another cluster: name another directory with --data-dir, or remove this one with `proa down --purge`", c.Layout.Data)
+	return advice.Errorf("%s holds a server of another cluster: name another directory with --data-dir, or remove this one with %s",
+		c.Layout.Data, advice.Run("down --purge"))
 }
 
 // CheckRejoin returns an error if the data directory holds a server that cannot rejoin the cluster at c.Join.Server.
@@ -267,8 +272,8 @@ func CheckRejoin(ctx context.Context, c Config) error {
 		return err
 	}
 	if own, err := etcd.Incarnation(c.Layout.Etcd()); err == nil && own > seen.Incarnation && etcd.CheckCurrent(c.Layout.Etcd()) == nil {
-		return fmt.Errorf("the server at %s has the state from before this one was restored or recovered. To keep the state here, run `proa up`, and join that server to this one. "+
-			"To discard it, remove %s and join again", c.Join.Server, c.Layout.Etcd())
+		return advice.Errorf("the server at %s has the state from before this one was restored or recovered. To keep the state here, run %s, and join that server to this one. "+
+			"To discard it, remove %s and join again", c.Join.Server, advice.Run("up"), c.Layout.Etcd())
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
@@ -44,7 +45,7 @@ type Attempt struct {
 func (t *Attempt) RollBack(ctx context.Context) (err error) {
 	if t.Store != nil {
 		if err := t.Store.Withdraw(ctx); err != nil {
-			return fmt.Errorf("%w; `proa up` starts this server again", err)
+			return advice.Errorf("%w; %s starts this server again", err, advice.Run("up"))
 		}
 		err = t.Store.Close()
 	}

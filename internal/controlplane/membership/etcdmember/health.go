@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
@@ -18,10 +19,10 @@ import (
 // takes less than 2 s.
 const quorumTimeout = 3 * time.Second
 
-const noQuorum = "this server has no quorum and rejects writes: start the servers that are down, or reconnect them. If they are lost for good, run `proa recover` here"
+const noQuorum = "this server has no quorum and rejects writes: start the servers that are down, or reconnect them. If they are lost for good, run %s here"
 
 // AddHealth adds the state of the embedded etcd's members to a server's status.
-func AddHealth(ctx context.Context, store *etcd.Store, st *control.Status) {
+func AddHealth(ctx context.Context, store *etcd.Store, st *control.Status, reader advice.Reader) {
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	var health errgroup.Group
@@ -35,9 +36,10 @@ func AddHealth(ctx context.Context, store *etcd.Store, st *control.Status) {
 	}
 	st.Quorum = voters/2 + 1
 	if health.Wait() != nil {
-		st.NoQuorum, st.Problem = true, noQuorum
+		st.NoQuorum, st.Problem = true, reader.Sprintf(noQuorum, advice.Run("recover"))
 	} else if own, _ := store.PeerURLs(); voters > 1 && !store.HasInboundPeers() && !isLocalURL(own) {
-		st.Problem = "the other servers cannot connect to this one at " + own + ", which is not an address of this host: run `proa up --reset=node-ip`, or set --node-ip to the new address"
+		st.Problem = reader.Sprintf("the other servers cannot connect to this one at %s, which is not an address of this host: run %s, or set --node-ip to the new address",
+			own, advice.Run("up --reset=node-ip"))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // Identify checks that the state in etcd is this cluster's, and records its ID.
@@ -27,15 +28,17 @@ func Identify(ctx context.Context, store *etcd.Store, l layout.Layout, saved *co
 func Explain(err error, l layout.Layout, saved config.Cluster) error {
 	switch {
 	case errors.Is(err, etcd.ErrCorrupt):
-		return fmt.Errorf("%w\nThe cluster's state can't be read. `proa restore latest` goes back to the latest snapshot, and `proa restore` lists all of them", err)
+		return advice.Errorf("%w\nThe cluster's state can't be read. %s goes back to the latest snapshot, and %s lists all of them",
+			err, advice.Run("restore latest"), advice.Run("restore"))
 	case errors.Is(err, etcd.ErrOtherCluster):
 		return fmt.Errorf("%w\nSet --etcd-servers to the etcd cluster that the data directory %s was used with", err, l.Data)
 	case !errors.Is(err, etcd.ErrNoState):
 		return err
 	case saved.Etcd != nil:
-		return fmt.Errorf("%w: etcd at %v is empty\nStarting with an empty etcd would remove the data of all pods. Restore etcd from a snapshot, then run `proa up` again; "+
-			"to give up the cluster with all its data, run `proa down --purge`", etcd.ErrNoState, saved.Etcd.Endpoints)
+		return advice.Errorf("%w: etcd at %v is empty\nStarting with an empty etcd would remove the data of all pods. Restore etcd from a snapshot, then run %s again; "+
+			"to give up the cluster with all its data, run %s", etcd.ErrNoState, saved.Etcd.Endpoints, advice.Run("up"), advice.Run("down --purge"))
 	}
-	return fmt.Errorf("%w\nStarting with an empty etcd would remove the data of all pods. If the etcd directory is on another disk, mount it and run `proa up` again. "+
-		"If it is lost, `proa restore latest` goes back to the latest snapshot; to give up the cluster with all its data, run `proa down --purge`", err)
+	return advice.Errorf("%w\nStarting with an empty etcd would remove the data of all pods. If the etcd directory is on another disk, mount it and run %s again. "+
+		"If it is lost, %s goes back to the latest snapshot; to give up the cluster with all its data, run %s",
+		err, advice.Run("up"), advice.Run("restore latest"), advice.Run("down --purge"))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -19,15 +20,19 @@ const (
 	// RejoinAdvice tells the user how to repair a server whose etcd data is unusable.
 	RejoinAdvice = "Run `proa token create --server` on a server of the current cluster, and the command that it prints on this host. " +
 		"That replaces the state here; volumes and images stay"
-	// RestartAdvice tells the user how to repair a server whose running etcd member has turned out to be outdated.
-	RestartAdvice = "Run `proa up` again, which copies the state from the other servers"
 )
+
+// WithRestartAdvice tells the user how to repair a server whose running etcd member has turned out to be outdated.
+func WithRestartAdvice(err error) error {
+	return advice.Errorf("%w\nRun %s again, which copies the state from the other servers", err, advice.Run("up"))
+}
 
 // Config describes this server's etcd member.
 type Config struct {
 	Layout   layout.Layout
 	NoFsync  bool // for a cluster that does not outlive its server
 	Progress func(stage string)
+	Reader   advice.Reader // renders the advice in progress messages
 }
 
 // Open starts the embedded etcd or connects to the external one. The caller must close a store that
@@ -36,7 +41,7 @@ func Open(ctx context.Context, cfg Config, saved config.Cluster) (*etcd.Store, e
 	store, err := Start(ctx, cfg, saved)
 	if errors.Is(err, etcd.ErrOutdated) && saved.EtcdPort == 0 {
 		if failed := allowRejoin(cfg.Layout); failed != nil {
-			return store, fmt.Errorf("%w, and preparing the server to rejoin failed: %w\nFix that, and run `proa up` again", err, failed)
+			return store, advice.Errorf("%w, and preparing the server to rejoin failed: %w\nFix that, and run %s again", err, failed, advice.Run("up"))
 		}
 		return store, fmt.Errorf("%w\n%s", err, RejoinAdvice)
 	}
@@ -59,8 +64,8 @@ func Start(ctx context.Context, cfg Config, saved config.Cluster, witnesses ...s
 	if c.ForceNewCluster = err == nil && c.Dir != ""; c.Peers != nil && c.Peers.Listener != nil && !c.ForceNewCluster {
 		cfg.Progress("Starting etcd, with the majority of the cluster's servers")
 		defer time.AfterFunc(quorumNotice, func() {
-			cfg.Progress("No quorum yet: run `proa up` on the other servers. If they are lost, press Ctrl-C and run `proa recover`; " +
-				"if they have a quorum without this one, press Ctrl-C and join it with `proa token create --server`. Waiting")
+			cfg.Progress(cfg.Reader.Sprintf("No quorum yet: run `proa up` on the other servers. If they are lost, press Ctrl-C and run %s; "+
+				"if they have a quorum without this one, press Ctrl-C and join it with `proa token create --server`. Waiting", advice.Run("recover")))
 		}).Stop()
 	}
 	store, err := etcd.Start(ctx, c)
@@ -103,9 +108,9 @@ func Supervise(ctx context.Context, store *etcd.Store) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(store.Err(), etcd.ErrOutdated):
-			return fmt.Errorf("%w\n%s", store.Err(), RestartAdvice)
+			return WithRestartAdvice(store.Err())
 		}
-		return fmt.Errorf("etcd has stopped: %w\n%s. To remove this host's cluster data instead, run `proa down --purge`", store.Err(), RejoinAdvice)
+		return advice.Errorf("etcd has stopped: %w\n%s. To remove this host's cluster data instead, run %s", store.Err(), RejoinAdvice, advice.Run("down --purge"))
 	case <-ctx.Done():
 		return nil
 	}

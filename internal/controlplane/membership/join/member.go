@@ -31,6 +31,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/kube/identity"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
@@ -130,7 +131,8 @@ func (m *Member) loadCA(ctx context.Context) error {
 	if hash := m.config.CAHash; hash == "" || m.config.Token == "" || cas.has(hash) || responded(ready(ctx, ServerConfig(m.config.Server, cas.pem))) {
 		return nil
 	}
-	return fmt.Errorf("this data directory holds a node of another cluster, whose CA has the hash %s; `proa down --purge` removes it", pki.CertHash(m.CA()))
+	return advice.Errorf("this data directory holds a node of another cluster, whose CA has the hash %s; %s removes it",
+		pki.CertHash(m.CA()), advice.Run("down --purge"))
 }
 
 func (m *Member) caPath() string { return filepath.Join(m.config.Dir, "ca.crt") }
@@ -279,7 +281,8 @@ func (m *Member) Reachable(ctx context.Context) error {
 	if responded(err) {
 		return nil
 	}
-	return fmt.Errorf("no server of its cluster responds: %w. If their addresses have changed, run `proa down --keep-pods` and `proa join --server URL`", err)
+	return advice.Errorf("no server of its cluster responds: %w. If their addresses have changed, run %s and %s",
+		err, advice.Run("down --keep-pods"), advice.Run("join --server URL"))
 }
 
 // ServerPort returns the port of the cluster's API servers.

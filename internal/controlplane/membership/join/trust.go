@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/util/certificate"
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
@@ -182,8 +183,8 @@ func (m *Member) isRejected(ctx context.Context) bool {
 }
 
 func (m *Member) errCutOff() error {
-	return fmt.Errorf("the cluster has retired the CA of this node's certificate: run `kubectl delete node %s` and `proa token create` on a server, "+
-		"then `proa down` and the printed command here", m.config.Node)
+	return advice.Errorf("the cluster has retired the CA of this node's certificate: run `kubectl delete node %s` and `proa token create` on a server, "+
+		"then %s and the printed command here", m.config.Node, advice.Run("down"))
 }
 
 // renewOutdated replaces the certificates that the signing CA has not issued.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/config/migrate"
 )
 
 // Paths holds the host mount points of a sandbox's namespaces and /dev/shm. A path is empty if the sandbox shares that
@@ -28,7 +30,7 @@ func ProtectShm(run string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return os.Chmod(dir, 0o700) // earlier versions created it world-readable
+	return migrate.PublicSharedMemory(dir)
 }
 
 // PathsOf returns the paths of a sandbox below the run directory.

@@ -44,26 +44,3 @@ func HoldWritableSysfs(netns string) (mount *os.File, err error) {
 	}
 	return mount, nil
 }
-
-// RemoveSysfs unmounts sysfs from the root directory of a pause process, if it is mounted there. Older proa versions
-// created that mount, which exposed a writable sysfs through /proc/1/root to containers in the same PID namespace.
-func RemoveSysfs(pid int) error {
-	return osthread.Do(func() error {
-		if err := unix.Unshare(unix.CLONE_FS); err != nil {
-			return err
-		}
-		// Join the pause process's mount namespace. Afterwards, "/" refers to the topmost mount on that namespace's
-		// root.
-		if err := join(fmt.Sprintf("/proc/%d/ns/mnt", pid), unix.CLONE_NEWNS); err != nil {
-			return err
-		}
-		var fs unix.Statfs_t
-		if err := unix.Statfs("/", &fs); err != nil || fs.Type != unix.SYSFS_MAGIC {
-			return err
-		}
-		// Remount sysfs read-only before unmounting it. Otherwise a container could keep writing to it through a
-		// descriptor that is already open.
-		const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
-		return errors.Join(unix.Mount("", "/", "", readOnly, ""), unix.Unmount("/", unix.MNT_DETACH))
-	})
-}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
@@ -80,7 +81,7 @@ func (s *Server) adoptSandbox(id string, record sandboxRecord) map[string]*os.Fi
 		return nil
 	}
 	e.proc = proc
-	if err := sandbox.RemoveSysfs(proc.PID); err != nil {
+	if err := migrate.SysfsInPause(proc.PID); err != nil {
 		s.cfg.Log.Error("Failed to remove sysfs from the pause process; recreate the pod", "sandbox", id, "err", err)
 	}
 	var files map[string]*os.File

@@ -1,0 +1,22 @@
+// Package migrate holds what proa knows about the state that earlier releases have left on a host. Each migration is
+// named after that state, is idempotent, and is called by the code that owns the state, when that code first meets it.
+// There is no single upgrade step, because commands also work on a stopped cluster, and pods outlive an upgrade.
+//
+//	migration          earlier releases                                   called by
+//	UnmarkedDirectory  wrote no marker into the data directory            layout
+//	UnlistedUsers      kept no list of trusted users                      layout
+//	ClusterWithoutID   recorded no cluster ID in cluster.json             config
+//	PrivateHelper      made the helper binaries executable only by root   binaries
+//	PublicSharedMemory let every user enter the pods' /dev/shm            keeper
+//	SysfsInPause       mounted sysfs in the pause process's root          keeper
+//
+// A migration that needs a component's private state is in that component's migrate.go:
+//
+//	migrateUnsavedFlags       kept flags only in the arguments and the unit  cluster/lifecycle
+//	migrateStoreWithoutID     stored no cluster ID in etcd                   controlplane/etcd
+//	migrateStaleSolitary      did not clear the marker when a peer joined    controlplane/etcd
+//	migratePublicContainerDir let every user enter a container's directory   runtime/cri
+//	migrateUnrecordedLayers   did not record a container's layers            runtime/images
+//
+// A field, header or route that an older peer or record lacks is not a migration: its reader documents the default.
+package migrate
