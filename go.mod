@@ -88,6 +88,11 @@ require github.com/anishathalye/porcupine v1.3.1
 require sigs.k8s.io/gateway-api v1.5.1
 
 require (
+	github.com/BurntSushi/toml v1.6.0
+	sigs.k8s.io/kind v0.33.0
+)
+
+require (
 	cel.dev/expr v0.25.2 // indirect
 	cyphar.com/go-pathrs v0.2.6 // indirect
 	github.com/Azure/go-ansiterm v0.0.0-20250102033503-faa5f7b0171c // indirect

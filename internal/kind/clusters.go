@@ -1,0 +1,167 @@
+package kind
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
+	"github.com/proa-project/proa/internal/kind/translate"
+)
+
+// cluster is a cluster of proa. The exported fields are those of `proa list -o json`.
+type cluster struct {
+	Name, DataDir, APIServer, Driver string
+	Running, Rootless                bool
+
+	host     Host
+	mode     Mode
+	kindName string // "" if it is not a kind cluster
+	settings map[string][]string
+}
+
+// command returns a command of proa for this cluster.
+func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
+	return c.host.proa(ctx, c.mode, append(args, "--cluster", c.Name)...)
+}
+
+func (c *cluster) setting(name string) string { return strings.Join(c.settings[name], ",") }
+
+func decode(cmd *exec.Cmd, into any) error {
+	out, err := output(cmd)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(out, into)
+}
+
+// candidates returns the clusters whose names are those of kind clusters.
+func (h Host) candidates(ctx context.Context) ([]*cluster, error) {
+	var listed struct{ Clusters []*cluster }
+	if err := decode(h.proa(ctx, "", "list", "-o", "json"), &listed); err != nil {
+		return nil, err
+	}
+	for _, c := range listed.Clusters {
+		if c.host = h; !c.Rootless && c.Driver != string(Docker) && os.Geteuid() > 0 {
+			c.mode = Sudo
+		}
+	}
+	return slices.DeleteFunc(listed.Clusters, func(c *cluster) bool { return !strings.HasPrefix(c.Name, translate.Prefix) }), nil
+}
+
+// identify reads the cluster's settings, and determines whether it is a kind cluster.
+func (c *cluster) identify(ctx context.Context) error {
+	var shown struct{ Settings map[string][]string }
+	if err := decode(c.command(ctx, "settings", "-o", "json"), &shown); err != nil {
+		return fmt.Errorf("cannot read proa's cluster %s, which `proa down --purge --name %[1]s` deletes: %w", c.Name, err)
+	}
+	c.settings = shown.Settings
+	c.kindName = translate.KindName(c.Name, c.setting("node-name"))
+	return nil
+}
+
+// all returns the kind clusters, and warns of those that it cannot read.
+func (h Host) all(ctx context.Context) ([]*cluster, error) {
+	all, err := h.candidates(ctx)
+	for _, c := range all {
+		if err := c.identify(ctx); err != nil {
+			h.log("WARNING: %v", err)
+		}
+	}
+	return slices.DeleteFunc(all, func(c *cluster) bool { return c.kindName == "" }), err
+}
+
+var (
+	errUnknown = errors.New("no nodes found for cluster")
+	errForeign = errors.New("the kind command did not create proa's cluster")
+)
+
+// find returns a kind cluster. If there is none, the error is errUnknown, and also errForeign if its name is taken.
+func (h Host) find(ctx context.Context, name string) (*cluster, error) {
+	all, err := h.candidates(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(c *cluster) bool { return c.Name == translate.ProaName(name) })
+	if i < 0 {
+		return nil, fmt.Errorf("%w %q", errUnknown, name)
+	}
+	if err := all[i].identify(ctx); err != nil {
+		return nil, err
+	}
+	if all[i].kindName != name || name == "" {
+		return nil, fmt.Errorf("%w %q: %w %s", errUnknown, name, errForeign, all[i].Name)
+	}
+	return all[i], nil
+}
+
+// nodes returns the names of the nodes, also of a cluster that is stopped.
+func (c *cluster) nodes() []string {
+	names := []string{c.setting("node-name")}
+	if nodes, err := nodespec.Parse(c.setting("nodes")); err == nil && nodes.List != nil {
+		for _, n := range nodes.List[1:] {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// printLines prints lines to standard output or, if there are none, a message to standard error.
+func (h Host) printLines(lines []string, none string) {
+	if len(lines) == 0 {
+		h.log("%s", none)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(h.Out, line)
+	}
+}
+
+func (h Host) newGetClusters() *cobra.Command {
+	return &cobra.Command{Use: "clusters", Short: "List the kind clusters", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+		names, err := h.names(cmd.Context())
+		if err == nil {
+			h.printLines(names, "No kind clusters found.")
+		}
+		return err
+	}}
+}
+
+func (h Host) names(ctx context.Context) (names []string, err error) {
+	all, err := h.all(ctx)
+	for _, c := range all {
+		names = append(names, c.kindName)
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func (h Host) newGetNodes() *cobra.Command {
+	cmd := &cobra.Command{Use: "nodes", Short: "List a cluster's nodes", Args: cobra.NoArgs}
+	name, everywhere := nameFlag(cmd, translate.DefaultName), cmd.Flags().BoolP("all-clusters", "A", false, "list the nodes of all kind clusters")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		all, err := h.all(cmd.Context())
+		if err != nil {
+			return err
+		}
+		var nodes []string
+		for _, c := range all {
+			if *everywhere || c.kindName == *name {
+				nodes = append(nodes, c.nodes()...)
+			}
+		}
+		if *everywhere {
+			h.printLines(nodes, "No kind nodes for any cluster.")
+		} else {
+			h.printLines(nodes, fmt.Sprintf("No kind nodes found for cluster %q.", *name))
+		}
+		return nil
+	}
+	return cmd
+}

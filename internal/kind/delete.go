@@ -1,0 +1,72 @@
+package kind
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/kind/translate"
+)
+
+func (h Host) newDelete() *cobra.Command {
+	cmd := &cobra.Command{Use: "cluster", Short: "Delete a kind cluster, if it exists", Args: cobra.NoArgs}
+	name, kubeconfig := nameFlag(cmd, translate.DefaultName), kubeconfigFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		h.log("Deleting cluster %q ...", *name)
+		return h.delete(cmd.Context(), *name, *kubeconfig)
+	}
+	return cmd
+}
+
+func (h Host) newDeleteMany() *cobra.Command {
+	cmd := &cobra.Command{Use: "clusters NAME...", Short: "Delete several kind clusters"}
+	all, kubeconfig := cmd.Flags().BoolP("all", "A", false, "delete all kind clusters"), kubeconfigFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, names []string) (err error) {
+		if *all {
+			names, err = h.names(cmd.Context())
+		} else if len(names) == 0 {
+			err = errors.New("no cluster names provided")
+		}
+		if err != nil {
+			return err
+		}
+		var deleted []string
+		for _, name := range names {
+			if err := h.delete(cmd.Context(), name, *kubeconfig); err != nil {
+				h.log("%v", err) // kind succeeds too
+			} else {
+				deleted = append(deleted, name)
+			}
+		}
+		h.log("Deleted clusters: %q", deleted)
+		return cmd.Context().Err()
+	}
+	return cmd
+}
+
+func (h Host) delete(ctx context.Context, name, kubeconfig string) error {
+	c, err := h.find(ctx, name)
+	if errors.Is(err, errForeign) {
+		h.log("Nothing is deleted: %v", err)
+		return nil
+	}
+	if err == nil {
+		if err = c.purge(ctx); err == nil {
+			h.log("Deleted nodes: %q", c.nodes())
+		}
+	}
+	if err == nil || errors.Is(err, errUnknown) {
+		err = removeContext(ctx, translate.Prefix+name, kubeconfig)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to delete cluster %q: %w", name, err)
+	}
+	return nil
+}
+
+func (c *cluster) purge(ctx context.Context) error {
+	_, err := output(c.command(ctx, "down", "--purge", "--yes"))
+	return err
+}

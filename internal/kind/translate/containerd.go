@@ -1,0 +1,184 @@
+package translate
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
+)
+
+// Registry is an entry of the key "registries".
+type Registry struct {
+	Mirrors            []string `yaml:"mirrors,omitempty"`
+	InsecureSkipVerify bool     `yaml:"insecureSkipVerify,omitempty"`
+	CAFile             string   `yaml:"caFile,omitempty"`
+	CertFile           string   `yaml:"certFile,omitempty"`
+	KeyFile            string   `yaml:"keyFile,omitempty"`
+	Username           string   `yaml:"username,omitempty"`
+	Password           string   `yaml:"password,omitempty"`
+}
+
+// defaultHostsDir is where containerd looks for the directories with hosts.toml.
+const defaultHostsDir = "/etc/containerd/certs.d"
+
+// maxTOMLBytes limits a patch, because the parser's cost grows quadratically with the depth of keys.
+const maxTOMLBytes = 8 << 10
+
+func (t *translator) registry(host string) *Registry {
+	if t.Registries[host] == nil {
+		t.Registries[host] = &Registry{}
+	}
+	return t.Registries[host]
+}
+
+func (t *translator) containerd(c v1alpha4.Cluster) {
+	if len(c.ContainerdConfigPatchesJSON6902) > 0 {
+		t.reject("containerdConfigPatchesJSON6902", "not supported: set mirrors in containerdConfigPatches")
+	}
+	for i, text := range c.ContainerdConfigPatches {
+		f, _ := t.parseTOML(fmt.Sprintf("containerdConfigPatches[%d]", i), text)
+		t.containerdField(f)
+	}
+	t.readHostsDir(defaultHostsDir)
+}
+
+func (t *translator) parseTOML(key, text string) (field, []toml.Key) {
+	table := map[string]any{}
+	if len(text) > maxTOMLBytes {
+		t.reject(key, "is larger than %d KiB: split it", maxTOMLBytes>>10)
+		text = ""
+	}
+	meta, err := toml.Decode(text, &table)
+	if err != nil {
+		t.reject(key, "%v", err)
+	}
+	return field{key: key, value: table}, meta.Keys()
+}
+
+func (t *translator) containerdField(f field) {
+	switch _, isTable := f.value.(map[string]any); {
+	case f.name == "version":
+	case strings.HasSuffix(f.key, ".registry.config_path"):
+		if !t.readHostsDir(f.text()) {
+			t.note("%s is not in extraMounts, so it sets no mirrors; registries on the host's localhost need none", f.text())
+		}
+	case strings.HasSuffix(f.key, ".registry.mirrors"), strings.HasSuffix(f.key, ".registry.configs"):
+		for _, host := range t.entries(f) {
+			t.registryField(host.name, "/", host)
+		}
+	case isTable:
+		for _, entry := range t.entries(f) {
+			t.containerdField(entry)
+		}
+	default:
+		t.other(f)
+	}
+}
+
+// registryField applies a setting of one registry. Relative paths start at dir.
+func (t *translator) registryField(host, dir string, f field) {
+	file := func() string {
+		if !path.IsAbs(f.text()) {
+			f.value = path.Join(dir, f.text())
+		}
+		return t.hostFile(f)
+	}
+	if _, isTable := f.value.(map[string]any); isTable {
+		for _, entry := range t.entries(f) {
+			t.registryField(host, dir, entry)
+		}
+		return
+	}
+	switch f.name {
+	case "endpoint":
+		for _, endpoint := range t.items(f) {
+			t.addMirror(host, endpoint.text())
+		}
+	case "server":
+		t.addMirror(host, f.text())
+	case "insecure_skip_verify", "skip_verify":
+		t.registry(host).InsecureSkipVerify = f.text() == "true"
+	case "ca_file", "ca":
+		t.registry(host).CAFile = file()
+	case "cert_file":
+		t.registry(host).CertFile = file()
+	case "key_file":
+		t.registry(host).KeyFile = file()
+	case "username":
+		t.registry(host).Username = f.text()
+	case "password":
+		t.registry(host).Password = f.text()
+	case "capabilities", "override_path": // nodes only pull, and recognize an API's root by its v2
+	default:
+		t.other(f)
+	}
+}
+
+// addMirror returns the mirror's host.
+func (t *translator) addMirror(host, endpoint string) string {
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "https://" + endpoint
+	}
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		t.reject("containerdConfigPatches", "a mirror of %s is not a URL", host)
+		return host
+	}
+	isContainer := !strings.ContainsAny(u.Hostname(), ".:") && u.Hostname() != "localhost"
+	switch {
+	case isContainer && (strings.HasPrefix(host, "localhost:") || strings.HasPrefix(host, "127.0.0.1:")):
+		t.note("nodes pull from %s directly, as the host does, instead of from %s", host, u.Host)
+		return host
+	case isContainer:
+		t.note("nodes are not on Docker's network: the mirror %s works only if the host can resolve it", u.Host)
+	}
+	if r := t.registry(host); !slices.Contains(r.Mirrors, endpoint) {
+		r.Mirrors = append(r.Mirrors, endpoint)
+	}
+	return u.Host
+}
+
+// readHostsDir reads the hosts.toml files that are mounted in a directory of the node, and reports whether there are any.
+func (t *translator) readHostsDir(dir string) (found bool) {
+	var hosts []string
+	if m, ok := t.nodes[0].mounts.Resolve(dir); ok {
+		hosts, _ = fs.Glob(os.DirFS(m.Host), "*") // the pattern is valid
+	}
+	for _, m := range t.nodes[0].mounts {
+		if rest, below := strings.CutPrefix(m.Node, path.Clean(dir)+"/"); below {
+			hosts = append(hosts, strings.Split(rest, "/")[0])
+		}
+	}
+	for _, host := range hosts {
+		m, mounted := t.nodes[0].mounts.Resolve(path.Join(dir, host, "hosts.toml"))
+		switch text, err := os.ReadFile(m.Host); {
+		case mounted && err == nil:
+			t.hostsFile(strings.Replace(host, "_default", "*", 1), m.Node, string(text))
+			found = true
+		case mounted && errors.Is(err, fs.ErrPermission):
+			t.reject(m.Node, "%v", err)
+		}
+	}
+	return found
+}
+
+func (t *translator) hostsFile(host, name, text string) {
+	f, keys := t.parseTOML(name, text)
+	for _, key := range keys { // mirrors are tried in the file's order
+		if len(key) == 2 && key[0] == "host" {
+			t.registryField(t.addMirror(host, key[1]), path.Dir(name), f.get("host").get(key[1]))
+		}
+	}
+	for _, entry := range t.entries(f) {
+		if entry.name != "host" {
+			t.registryField(host, path.Dir(name), entry)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package translate
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// sameFlags are the flags that proa has under the same name, by component.
+var sameFlags = map[string][]string{
+	"apiServer": strings.Fields(`enable-admission-plugins disable-admission-plugins audit-log-maxage audit-log-maxbackup audit-log-maxsize
+		service-node-port-range default-not-ready-toleration-seconds default-unreachable-toleration-seconds service-account-issuer`),
+	"controllerManager": {"node-monitor-grace-period", "controllers"},
+}
+
+// fileFlags are the API server's flags that name a file, and that proa has under the same name.
+var fileFlags = strings.Fields(`audit-policy-file audit-log-path audit-webhook-config-file admission-control-config-file
+	authentication-config encryption-provider-config`)
+
+// tuning lists the flags and fields that affect only speed, logs, or the setup of kind's containers.
+var tuning = strings.Fields(`v vmodule logging logging-format log-level log-flush-frequency profiling contention-profiling
+	kube-api-qps kube-api-burst kubeAPIQPS kubeAPIBurst event-qps event-burst eventRecordQPS eventBurst clientConnection
+	registry-qps registry-burst registryPullQPS registryBurst serialize-image-pulls serializeImagePulls maxParallelImagePulls
+	max-requests-inflight max-mutating-requests-inflight watch-cache-sizes default-watch-cache-size delete-collection-workers
+	sync-frequency syncFrequency configMapAndSecretChangeDetectionStrategy namespace-sync-period min-resync-period pvclaimbinder-sync-period
+	leader-elect leader-elect-lease-duration leader-elect-renew-deadline leader-elect-retry-period
+	unsafe-no-fsync quota-backend-bytes snapshot-count heartbeat-interval election-timeout dataDir
+	timeoutForControlPlane timeouts ignorePreflightErrors imageRepository cgroupDriver cgroup-driver cgroupRoot conntrack
+	snapshotter discard_unpacked_layers max_concurrent_downloads SystemdCgroup sandbox_image`)
+
+// alwaysSo lists the flags and fields that proa lacks, with the values that describe its behaviour.
+var alwaysSo = map[string][]string{
+	"enable-aggregator-routing": {"true"}, "allow-privileged": {"true"}, "audit-log-format": {"json"}, "audit-log-mode": {"blocking"},
+	"authorization-mode": {"Node,RBAC", "RBAC,Node", "Webhook"}, "authentication-token-webhook": {"true"},
+	"failSwapOn": {"false"}, "fail-swap-on": {"false"}, "failCgroupV1": {"false"},
+	"service-account-key-file": {"/etc/kubernetes/pki/sa.pub"}, "service-account-signing-key-file": {"/etc/kubernetes/pki/sa.key"},
+}
+
+// certifiedNames are in the API server's certificate.
+var certifiedNames = strings.Fields("localhost 127.0.0.1 ::1 kubernetes kubernetes.default kubernetes.default.svc kubernetes.default.svc.cluster.local")
+
+const useMetricsPorts = "scrape the API server and the nodes, which serve the metrics of all components"
+
+// alternatives holds the advice for unsupported keys, by the beginning of their names.
+var alternatives = map[string]string{
+	"oidc-":          "put the issuer into a file for authentication-config",
+	"anonymous-auth": "set anonymous.enabled in a file for authentication-config",
+	"authorization":  "remove it, and grant access with RBAC",
+	"bind-address":   useMetricsPorts, "listen-metrics-urls": useMetricsPorts, "metricsBindAddress": useMetricsPorts,
+	"cloud-provider": "remove it: LoadBalancer Services work without one",
+	"runtime":        "configure handlers in runtimes.yaml",
+}
+
+func (t *translator) componentFlag(component string, f field) {
+	switch {
+	case f.name == "feature-gates" && component != "etcd" || f.name == "runtime-config":
+		for name, value := range sorted(f.pairs("=")) {
+			t.setSwitch(f.key, f.name, name, value)
+		}
+	case slices.Contains(sameFlags[component], f.name):
+		t.Settings[f.name] = f.text()
+	case component == "apiServer" && slices.Contains(fileFlags, f.name):
+		t.files[f.name] = f
+	case component == "scheduler" && f.name == "config":
+		t.files["scheduler-config"] = f
+	default:
+		t.other(f)
+	}
+}
+
+// harmless reports whether a key can be left out, and records it if it is tuning.
+func (t *translator) harmless(f field) bool {
+	if slices.Contains(tuning, f.name) || strings.HasPrefix(f.name, "concurrent-") {
+		t.tuning = append(t.tuning, f.name)
+		return true
+	}
+	return slices.Contains(alwaysSo[f.name], f.text())
+}
+
+// other handles a key that has no translation.
+func (t *translator) other(f field) {
+	if t.harmless(f) {
+		return
+	}
+	advice := "remove it if your tests do not depend on it, or else run them with kind; `proa up --help` lists proa's settings"
+	for prefix, alternative := range alternatives {
+		if strings.HasPrefix(f.name, prefix) {
+			advice = alternative
+		}
+	}
+	t.reject(f.key, "not supported: %s", advice)
+}
+
+// resolveFiles follows the paths in the components' flags through extraVolumes and extraMounts to the host.
+func (t *translator) resolveFiles() {
+	for setting, f := range sorted(t.files) {
+		volume, _ := t.volumes.Resolve(f.text())
+		f.value = filepath.ToSlash(volume.Host)
+		if _, mounted := t.nodes[0].mounts.Resolve(f.text()); !mounted && setting == "audit-log-path" {
+			t.note("the audit log is not in extraMounts; read it with `kubectl get --raw /api/v1/nodes/%s/proxy/logs/audit.log`", t.nodes[0].Name)
+		} else {
+			t.Settings[setting] = t.hostFile(f)
+		}
+	}
+}
+
+// hostFile returns the host's path of a file on the control plane's node.
+func (t *translator) hostFile(f field) string {
+	m, ok := t.nodes[0].mounts.Resolve(f.text())
+	if !ok {
+		t.reject(f.key, "the node has no file %.200q: add it to the control plane's extraMounts", f.text())
+	}
+	return m.Host
+}

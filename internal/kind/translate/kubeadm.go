@@ -1,0 +1,150 @@
+package translate
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
+)
+
+// patchedVersions are the versions of the documents that kind generates for the Kubernetes versions that proa serves.
+var patchedVersions = []string{"", "kubeadm.k8s.io/v1beta3", "kubeadm.k8s.io/v1beta4", "kubelet.config.k8s.io/v1beta1", "kubeproxy.config.k8s.io/v1alpha1"}
+
+// patches applies kubeadm patches to some nodes.
+func (t *translator) patches(prefix string, merge []string, operations []v1alpha4.PatchJSON6902, nodes []*node) {
+	for i, text := range merge {
+		key := fmt.Sprintf("%skubeadmConfigPatches[%d]", prefix, i)
+		all, err := documents[map[string]any]([]byte(text))
+		if err != nil {
+			t.reject(key, "%v", err)
+		}
+		for _, document := range all {
+			f := field{key: key, value: document}
+			version, kind := f.get("apiVersion").text(), f.get("kind").text()
+			for _, header := range []string{"apiVersion", "kind", "metadata"} {
+				delete(document, header)
+			}
+			t.patch(f, version, kind, nodes)
+		}
+	}
+	for i, p := range operations {
+		f := field{key: fmt.Sprintf("%skubeadmConfigPatchesJSON6902[%d]", prefix, i)}
+		if err := yaml.Unmarshal([]byte(p.Patch), &f.value); err != nil {
+			t.reject(f.key, "%v", err)
+		}
+		for _, operation := range t.items(f) {
+			t.patch(t.asMergePatch(operation), path.Join(p.Group, p.Version), p.Kind, nodes)
+		}
+	}
+}
+
+// asMergePatch converts a JSON patch operation that sets a value.
+func (t *translator) asMergePatch(operation field) field {
+	if op := operation.get("op").text(); op != "add" && op != "replace" {
+		t.reject(operation.key, "only the operations add and replace are supported: use kubeadmConfigPatches")
+		return field{}
+	}
+	value := operation.get("value").value
+	for _, step := range slices.Backward(strings.Split(operation.get("path").text(), "/")[1:]) {
+		if strings.Trim(step, "-0123456789") == "" {
+			value = []any{value}
+		} else {
+			value = map[string]any{strings.NewReplacer("~1", "/", "~0", "~").Replace(step): value}
+		}
+	}
+	return field{key: operation.key, value: value}
+}
+
+// patch applies one document. As in kubeadm, workers use only the JoinConfiguration, and the control plane all others.
+func (t *translator) patch(f field, version, kind string, nodes []*node) {
+	apply := map[string]func(*node, field){
+		"InitConfiguration": t.registration, "JoinConfiguration": t.registration,
+		"ClusterConfiguration": t.clusterField, "KubeletConfiguration": t.kubeletField, "KubeProxyConfiguration": t.proxyField,
+	}[kind]
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return (n == t.nodes[0]) == (kind == "JoinConfiguration") })
+	if apply == nil || len(nodes) == 0 || !slices.Contains(patchedVersions, version) {
+		t.note("%s has no effect, as in kind: its nodes do not use %.80q", f.key, strings.TrimSpace(version+" "+kind))
+		return
+	}
+	for _, n := range nodes {
+		for _, entry := range t.entries(f) {
+			apply(n, entry)
+		}
+	}
+}
+
+func (t *translator) clusterField(_ *node, f field) {
+	switch f.name {
+	case "apiServer", "controllerManager", "scheduler":
+		for _, entry := range t.entries(f) {
+			t.componentField(f.name, entry)
+		}
+	case "etcd":
+		for _, entry := range t.entries(f) {
+			t.etcdField(entry)
+		}
+	case "networking":
+		for _, entry := range t.entries(f) {
+			t.networkField(entry)
+		}
+	default:
+		t.other(f)
+	}
+}
+
+func (t *translator) etcdField(f field) {
+	if f.name != "local" {
+		t.reject(f.key, "the cluster uses the embedded etcd: remove the key, or use `proa up --etcd-servers`")
+		return
+	}
+	for _, entry := range t.entries(f) {
+		t.componentField("etcd", entry)
+	}
+}
+
+func (t *translator) networkField(f field) {
+	switch f.name {
+	case "podSubnet":
+		t.subnet(f.key, "cluster-cidr", f.text(), v1alpha4.DualStackFamily)
+	case "serviceSubnet":
+		t.subnet(f.key, "service-cidr", f.text(), v1alpha4.DualStackFamily)
+	case "dnsDomain":
+		t.kubelet["clusterDomain"] = f.text()
+	default:
+		t.other(f)
+	}
+}
+
+func (t *translator) componentField(component string, f field) {
+	switch f.name {
+	case "extraArgs":
+		for _, flag := range t.flags(f) {
+			t.componentFlag(component, flag)
+		}
+	case "extraVolumes":
+		for _, v := range t.items(f) {
+			t.volumes = append(t.volumes, nodespec.Mount{Host: v.get("hostPath").text(), Node: path.Clean(v.get("mountPath").text())})
+		}
+	case "certSANs":
+		for _, name := range t.items(f) {
+			if !slices.Contains(certifiedNames, name.text()) && name.text() != t.nodes[0].Name {
+				t.reject(name.key, "the certificate has fixed names: use `proa kubeconfig --server %.200s`, which verifies one of those", name.text())
+			}
+		}
+	default:
+		t.other(f)
+	}
+}
+
+func (t *translator) proxyField(_ *node, f field) {
+	if f.name == "mode" {
+		t.proxyMode(f.key, f.text())
+	} else {
+		t.other(f)
+	}
+}

@@ -1,0 +1,183 @@
+package translate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/netip"
+	"path"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
+)
+
+const (
+	controlPlaneTaint = "node-role.kubernetes.io/control-plane:NoSchedule"
+	// kubeadm gives the control plane this label. kind removes it and the taint if there are no workers.
+	noLoadBalancersLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
+)
+
+// node is a node under translation. Its Kubelet holds only what its own flags set.
+type node struct {
+	nodespec.Node
+	key    string
+	source v1alpha4.Node
+	mounts nodespec.Mounts
+}
+
+func (t *translator) addNodes(all []v1alpha4.Node) error {
+	if len(all) == 0 {
+		all = []v1alpha4.Node{{}}
+	}
+	if len(all) > nodespec.Max {
+		return fmt.Errorf("nodes: a cluster can have at most %d nodes on one host", nodespec.Max)
+	}
+	t.nodes = []*node{nil}
+	for i, source := range all {
+		n := &node{key: fmt.Sprintf("nodes[%d]", i), source: source, Node: nodespec.Node{Labels: map[string]string{}, Kubelet: map[string]any{}}}
+		switch role := cmp.Or(source.Role, v1alpha4.ControlPlaneRole); {
+		case role == v1alpha4.WorkerRole:
+			t.nodes = append(t.nodes, n)
+		case role != v1alpha4.ControlPlaneRole:
+			return fmt.Errorf("%s.role: %.60q is not a valid node role", n.key, role)
+		case t.nodes[0] != nil:
+			t.reject(n.key+".role", "a cluster has one control plane per host: make this node a worker, or add servers on other hosts with `proa join`")
+		default:
+			t.nodes[0] = n
+		}
+	}
+	if t.nodes[0] == nil {
+		return errors.New("nodes: must have at least one control-plane node")
+	}
+	if len(t.nodes) > 1 {
+		t.nodes[0].Taints, t.nodes[0].Labels[noLoadBalancersLabel] = []string{controlPlaneTaint}, ""
+	}
+	for i, n := range t.nodes {
+		n.Name = nodeName(t.Name, i)
+		maps.Copy(n.Labels, n.source.Labels)
+		t.addMounts(n)
+	}
+	return nil
+}
+
+// version selects the Kubernetes version by the nodes' images.
+func (t *translator) version() {
+	for _, n := range t.nodes {
+		key, image := n.key+".image", n.source.Image
+		if t.options.Image != "" {
+			key, image = "--image", t.options.Image
+		}
+		if image == "" {
+			continue
+		}
+		built := t.options.Built(image)
+		minor := cmp.Or(built, Minor(image))
+		switch before, set := t.Settings["kubernetes-version"]; {
+		case minor == "":
+			t.reject(key, "proa uses only the Kubernetes version in an image's tag, and %.200q has none: write kindest/node:v1.X.Y, with or without a digest", image)
+		case set && before != minor:
+			t.reject(key, "all nodes run one Kubernetes version: use %s here too", before)
+		default:
+			t.Settings["kubernetes-version"] = minor
+		}
+		if built == "" && !strings.Contains(image, "kindest/node") {
+			t.note("the image %s selects Kubernetes %s; nodes have the host's files instead of the image's", image, minor)
+		}
+	}
+}
+
+// unreadPaths are paths at which a mount configures kind's node itself, each with its replacement.
+var unreadPaths = map[string]string{
+	"/var/lib/kubelet/config.json": "use imagePullSecrets, or `proa image login`",
+	"/var/lib/kubelet/seccomp":     "copy the profiles to seccomp/ in the data directory that `proa list` shows",
+	"/etc/containerd/config.toml":  "set mirrors in containerdConfigPatches",
+	"/etc/cni":                     "use the built-in network, or `proa up --cni-conf-dir`",
+	"/etc/kubernetes/manifests":    "mount the manifests elsewhere, and set staticPodPath in a KubeletConfiguration patch",
+	"/etc/kubernetes/pki/ca.crt":   "use the CA that proa generates",
+	"/etc/ssl/certs":               "install the CA on the host, or set the registry's tls.ca_file in containerdConfigPatches",
+	"/var/local-path-provisioner":  "mount the directory elsewhere, and create a PersistentVolume with that hostPath",
+}
+
+func (t *translator) addMounts(n *node) {
+	for i, m := range n.source.ExtraMounts {
+		key := fmt.Sprintf("%s.extraMounts[%d]", n.key, i)
+		if m.HostPath == "" || !path.IsAbs(m.ContainerPath) {
+			t.reject(key, "needs a hostPath and an absolute containerPath")
+			continue
+		}
+		mount := nodespec.Mount{Host: m.HostPath, Node: path.Clean(m.ContainerPath), ReadOnly: m.Readonly}
+		if !filepath.IsAbs(mount.Host) && !path.IsAbs(mount.Host) {
+			mount.Host = filepath.Join(t.options.Dir, mount.Host)
+		}
+		for unread, alternative := range unreadPaths {
+			if strings.HasPrefix(mount.Node+"/", unread+"/") {
+				t.reject(key, "proa's nodes do not use a mount at %s: %s", unread, alternative)
+			}
+		}
+		if m.SelinuxRelabel {
+			t.note("%s.selinuxRelabel: proa does not relabel the host's files; if SELinux denies access, use `chcon -R -t container_file_t`", key)
+		}
+		n.mounts = append(n.mounts, mount)
+		if !strings.HasPrefix(mount.Node, "/etc/containerd/") { // only this translation reads those
+			n.Mounts = append(n.Mounts, mount.String())
+		}
+	}
+}
+
+func (t *translator) addPorts(n *node, defaultAddress string) {
+	for i, m := range n.source.ExtraPortMappings {
+		if p, err := t.port(m, defaultAddress); err != nil {
+			t.reject(fmt.Sprintf("%s.extraPortMappings[%d]", n.key, i), "%v", err)
+		} else {
+			n.Ports = append(n.Ports, p.String())
+		}
+	}
+}
+
+func (t *translator) port(m v1alpha4.PortMapping, defaultAddress string) (p nodespec.Port, err error) {
+	addr, err := netip.ParseAddr(cmp.Or(m.ListenAddress, defaultAddress))
+	hostPort := uint16(m.HostPort)
+	switch {
+	case err != nil:
+		return p, fmt.Errorf("invalid listenAddress: %.60q", m.ListenAddress)
+	case m.Protocol == v1alpha4.PortMappingProtocolSCTP:
+		return p, errors.New("only TCP and UDP ports can be mapped: connect to the node's InternalIP for SCTP")
+	case m.ContainerPort < 1 || m.ContainerPort > math.MaxUint16:
+		return p, fmt.Errorf("invalid containerPort: %d", m.ContainerPort)
+	case m.HostPort < -1 || m.HostPort > math.MaxUint16:
+		return p, fmt.Errorf("invalid hostPort: %d", m.HostPort)
+	case m.HostPort <= 0:
+		hostPort, err = t.options.FreePort()
+		t.note("the host's port %d leads to the node's port %d", hostPort, m.ContainerPort)
+	}
+	return nodespec.Port{Host: netip.AddrPortFrom(addr, hostPort), Node: uint16(m.ContainerPort), UDP: m.Protocol == v1alpha4.PortMappingProtocolUDP}, err
+}
+
+// finishNodes completes the nodes once all patches have been applied.
+func (t *translator) finishNodes() {
+	if len(t.nodes) == 1 {
+		t.nodes[0].Taints = slices.DeleteFunc(t.nodes[0].Taints, func(taint string) bool { return taint == controlPlaneTaint })
+	}
+	for i, n := range t.nodes {
+		result := n.Node
+		result.Kubelet = maps.Clone(t.kubelet)
+		maps.Copy(result.Kubelet, n.Kubelet)
+		for _, name := range []string{"resolvConf", "staticPodPath"} {
+			if file, _ := result.Kubelet[name].(string); file != "" {
+				m, _ := n.mounts.Resolve(file)
+				result.Kubelet[name] = m.Host
+			}
+		}
+		if i > 0 && reflect.DeepEqual(result.Kubelet, t.Nodes[0].Kubelet) {
+			result.Kubelet = nil // inherited
+		}
+		t.Nodes = append(t.Nodes, result)
+	}
+}

@@ -1,0 +1,156 @@
+// Package translate converts kind's configuration to a proa.yaml. Every key is translated, reported as having no effect
+// that a test could see, or rejected with an alternative.
+package translate
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
+)
+
+// Options holds what the translation needs besides the file.
+type Options struct {
+	Name, Image string // override the file's, unless empty
+	Dir         string // the base of relative paths
+	InContainer bool   // the cluster runs in a container, which already isolates it
+	// Built returns the minor version for which `kind build node-image` was given an image's name, or "".
+	Built func(image string) string
+	// FreePort returns an unused port of the host.
+	FreePort func() (uint16, error)
+}
+
+// Cluster is the result of a translation.
+type Cluster struct {
+	Name       string // kind's
+	Settings   map[string]any
+	Nodes      []nodespec.Node
+	Registries map[string]*Registry
+	Notes      []string // lines for the user
+}
+
+// YAML returns the proa.yaml.
+func (c Cluster) YAML() ([]byte, error) {
+	keys := maps.Clone(c.Settings)
+	keys["nodes"] = c.Nodes
+	if len(c.Registries) > 0 {
+		keys["registries"] = c.Registries
+	}
+	text := bytes.NewBufferString("apiVersion: proa.dev/v1alpha1\nkind: Cluster\nname: " + ProaName(c.Name) + "\n")
+	encoder := yaml.NewEncoder(text)
+	encoder.SetIndent(2)
+	err := errors.Join(encoder.Encode(keys), encoder.Close())
+	return text.Bytes(), err
+}
+
+type translator struct {
+	Cluster
+	options  Options
+	nodes    []*node
+	kubelet  map[string]any               // the KubeletConfiguration of all nodes
+	switches map[string]map[string]string // the entries of feature-gates and runtime-config
+	volumes  nodespec.Mounts              // the extraVolumes of the control plane's components
+	files    map[string]field             // settings whose values are paths in those components
+	tuning   []string
+	problems []string
+}
+
+// Translate returns the cluster that a configuration describes, or an error that lists every key that proa cannot honour.
+func Translate(c v1alpha4.Cluster, o Options) (Cluster, error) {
+	t := &translator{options: o, kubelet: defaultKubelet(), files: map[string]field{}, switches: map[string]map[string]string{}}
+	t.Cluster = Cluster{Name: cmp.Or(o.Name, c.Name, DefaultName), Settings: defaultSettings(), Registries: map[string]*Registry{}}
+	if err := errors.Join(checkName(t.Name), t.addNodes(c.Nodes)); err != nil {
+		return Cluster{}, err
+	}
+	t.version()
+	t.networking(c.Networking)
+	for gate, on := range sorted(c.FeatureGates) {
+		t.setSwitch("featureGates", "feature-gates", gate, strconv.FormatBool(on))
+	}
+	for api, on := range sorted(c.RuntimeConfig) {
+		t.setSwitch("runtimeConfig", "runtime-config", api, on)
+	}
+	t.patches("", c.KubeadmConfigPatches, c.KubeadmConfigPatchesJSON6902, t.nodes)
+	for _, n := range t.nodes {
+		t.patches(n.key+".", n.source.KubeadmConfigPatches, n.source.KubeadmConfigPatchesJSON6902, []*node{n})
+	}
+	t.containerd(c)
+	t.resolveFiles()
+	t.finishNodes()
+	if len(t.problems) > 0 {
+		return Cluster{}, errors.New(strings.Join(t.problems, "\n"))
+	}
+	if slices.Sort(t.tuning); len(t.tuning) > 0 {
+		t.note("proa does not need this tuning, and ignores it: %s", strings.Join(slices.Compact(t.tuning), ", "))
+	}
+	return t.Cluster, nil
+}
+
+// defaultSettings returns the settings in which a kind cluster differs from proa's defaults.
+func defaultSettings() map[string]any {
+	return map[string]any{
+		"service": false, "snapshot-interval": "0s", "localhost-ports": false,
+		"storage-class": "standard", "service-account-issuer": "https://kubernetes.default.svc.cluster.local",
+	}
+}
+
+// defaultKubelet returns upstream's seccomp default. As in kind, a full disk removes neither pods nor images.
+func defaultKubelet() map[string]any {
+	return map[string]any{
+		"seccompDefault": false, "imageGCHighThresholdPercent": 100,
+		"evictionHard": map[string]any{"nodefs.available": "0%", "nodefs.inodesFree": "0%", "imagefs.available": "0%"},
+	}
+}
+
+// maxLines limits the problems and the notes.
+const maxLines = 30
+
+func addLine(lines []string, line string) []string {
+	if len(lines) == maxLines || slices.Contains(lines, line) {
+		return lines
+	}
+	return append(lines, line)
+}
+
+func (t *translator) reject(key, format string, args ...any) {
+	t.problems = addLine(t.problems, key+": "+fmt.Sprintf(format, args...))
+}
+
+func (t *translator) note(format string, args ...any) {
+	t.Notes = addLine(t.Notes, fmt.Sprintf(format, args...))
+}
+
+// setSwitch adds name=value to a setting that all components share.
+func (t *translator) setSwitch(key, setting, name, value string) {
+	if t.switches[setting] == nil {
+		t.switches[setting] = map[string]string{}
+	}
+	value = strings.ToLower(cmp.Or(value, "true"))
+	switch before, set := t.switches[setting][name]; {
+	case !set:
+		list, _ := t.Settings[setting].([]string)
+		t.switches[setting][name], t.Settings[setting] = value, append(list, name+"="+value)
+	case before != value:
+		t.reject(key, "%s is %s elsewhere, but proa's components share one value: use the same everywhere", name, before)
+	}
+}
+
+func sorted[V any](m map[string]V) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		for _, key := range slices.Sorted(maps.Keys(m)) {
+			if !yield(key, m[key]) {
+				return
+			}
+		}
+	}
+}
