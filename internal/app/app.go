@@ -90,6 +90,7 @@ func (s *system) run(ctx context.Context) error {
 	defer stop()
 	components, ctx := errgroup.WithContext(ctx)
 	if s.enclave != nil {
+		s.exposeToHost()
 		components.Go(func() error { return s.enclave.Serve(ctx, s.log) })
 	}
 	components.Go(func() error {

@@ -40,6 +40,9 @@ func (s *system) readSettings() (err error) {
 // startNode starts the components that run on every node, and returns when the node is Ready.
 func (s *system) startNode(ctx context.Context, identity nodeIdentity, clients *kubeclient.Set, components *errgroup.Group) error {
 	s.network.get().Start(ctx, components)
+	if err := s.publishPorts(ctx, components); err != nil {
+		return err
+	}
 	if err := s.startServices(ctx, clients, components); err != nil {
 		return err
 	}

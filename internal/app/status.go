@@ -101,6 +101,7 @@ func (s *system) expiry() control.Expiry {
 }
 
 func (s *system) addLocalhostStatus(st *control.Status) {
+	st.Published = s.published()
 	if forwarder := s.localhost.get(); forwarder != nil {
 		st.NotOnLocalhost = forwarder.Failures()
 		for _, f := range forwarder.Forwards() {

@@ -6,29 +6,34 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/nodespec"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/node/nodeconfig"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // upLocalNodes adds the nodes requested by --nodes, and waits for all additional nodes on this host to be Ready. If
 // --nodes is not set, a node that fails to start causes only a warning.
 func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config, began time.Time) error {
-	if c.Nodes <= 1 && !localnode.Exist(c.Layout) {
+	if c.Nodes.Count <= 1 && !localnode.Exist(c.Layout) {
 		return nil
 	}
 	nodes := control.Dial(c.Layout.Control()).LocalNodes()
-	err := withNotice(progress, "Waiting for the local nodes", func() error { return nodes.Ensure(ctx, c.Nodes) })
-	if err != nil && c.Nodes == 0 && ctx.Err() == nil {
+	err := withNotice(progress, "Waiting for the local nodes", func() error { return ensureNodes(ctx, progress, nodes, c) })
+	if err != nil && c.Nodes.Count == 0 && ctx.Err() == nil {
 		fmt.Fprintln(progress, "Warning:", printable.Block(err.Error()))
 		return nil
 	}
@@ -49,10 +54,42 @@ func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config,
 	} else if len(ready) > 1 {
 		fmt.Fprintf(out, "local nodes %s are Ready after %.1f s\n", strings.Join(ready, ", "), seconds)
 	}
-	if c.Nodes > 0 && 1+len(all) > c.Nodes {
+	if c.Nodes.Count > 0 && 1+len(all) > c.Nodes.Count {
 		fmt.Fprintf(progress, "The cluster keeps its %d nodes: only `proa node remove` removes one\n", 1+len(all))
 	}
 	return err
+}
+
+// ensureNodes applies the count or the list of nodes. The list's first entry is part of the server's settings.
+func ensureNodes(ctx context.Context, progress io.Writer, nodes control.LocalNodes, c config.Config) error {
+	if len(c.Nodes.List) < 2 {
+		return nodes.Ensure(ctx, c.Nodes.Count)
+	}
+	existing, err := localnode.Describe(c.Layout)
+	if err != nil {
+		return err
+	}
+	var specs []control.NodeSpec
+	for _, n := range c.Nodes.List[1:] {
+		specs = append(specs, localnode.SpecOf(n))
+		if old, found := existing.Find(n.Name); found && (!slices.Equal(old.Taints, n.Taints) || !sets.KeySet(n.Labels).IsSuperset(sets.KeySet(old.Labels))) {
+			fmt.Fprintf(progress, "Warning: node %s keeps its taints, and labels that you removed; use `kubectl taint` and `kubectl label`\n", n.Name)
+		}
+	}
+	if err := nodes.Apply(ctx, specs); err != nil {
+		return err
+	}
+	return nodes.Ensure(ctx, 0)
+}
+
+// checkNodes validates the list of nodes as it would their flags.
+func checkNodes(all nodespec.Nodes) error {
+	for i, n := range all.List {
+		if err := cmp.Or(config.CheckNodeName(n.Name), nodeconfig.CheckFlags(settings.NodeOf(n))); err != nil {
+			return fmt.Errorf("node %s: %w", cmp.Or(n.Name, strconv.Itoa(i+1)), err)
+		}
+	}
+	return nil
 }
 
 // newLocalNodeAgent returns the hidden command that a server runs for each additional node on its host.

@@ -33,6 +33,9 @@ func Main(args []string, servers Servers) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root, selected := newCommands(servers)
+	if calledAsKind(root, args) {
+		args = append([]string{"proa", "kind"}, args[1:]...)
+	}
 	root.SetArgs(protectLeadingName(root, args[1:]))
 	err := explainUnknown(root, args[1:])
 	if err == nil {
@@ -87,6 +90,7 @@ scheduler, controllers, node agent, container runtime and network.`,
 		newLocalNodeAgent(servers.All),
 		newPodCIDR(findCluster),
 		newKubectl(selected),
+		newKind(),
 		newKubeconfig(findCluster),
 		newCredential(findCluster),
 		newKeys(findCluster),

@@ -59,7 +59,7 @@ func runServer(cmd *cobra.Command, findCluster clusterFinder, run config.RunFunc
 	}
 	defer release()
 	isRootless := os.Geteuid() != 0 && !r.Ephemeral
-	if isRootless || r.Template.From != "" || !r.Ephemeral && template.IsCopy(r.Layout) {
+	if isRootless || r.Template.From != "" || r.Isolated || !r.Ephemeral && template.HasNamespaces(r.Config) {
 		if err := r.checkRereadable(); err != nil {
 			return err
 		}

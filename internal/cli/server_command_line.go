@@ -34,7 +34,7 @@ func serverFile(flags *pflag.FlagSet, dir string) (settings.Values, error) {
 		r.file = filepath.Join(dir, r.file)
 	}
 	if r.checkRereadable() == nil {
-		return r.readFile(flags, nil)
+		return r.readFile(flags, nil, io.Discard)
 	}
 	return nil, nil
 }

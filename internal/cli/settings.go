@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/datadir"
-	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
@@ -83,8 +82,12 @@ func describeCluster(ctx context.Context, l layout.Layout, showSecrets bool) (d 
 	if name := datadir.NameOf(l.Data); name != "" && name != datadir.DefaultName {
 		d.values[nameFlag] = []string{name}
 	}
-	if nodes := host.LocalNodes(l); len(nodes) > 0 {
-		d.values["nodes"] = []string{strconv.Itoa(1 + len(nodes))}
+	nodes, err := localnode.Describe(l)
+	if err != nil {
+		return d, err
+	}
+	if nodes.Count > 1 {
+		d.values[settings.NodesKey] = []string{nodes.String()}
 	}
 	d.addRegistries(l, showSecrets)
 	d.addProxy(httpproxy.Path(l.Data))

@@ -38,6 +38,7 @@ func checkValues(values settings.Values) error {
 	return errors.Join(
 		config.CheckNodeName(s.Node.Name),
 		nodeconfig.CheckFlags(s.Node),
+		checkNodes(s.Nodes),
 		addons.CheckNames(s.Addons),
 		errorOf(podnet.RangesOf(s.ClusterCIDRs, nil)),
 		errorOf(controllers.Select(s.Controllers, nil)),
@@ -54,6 +55,7 @@ func checkStart(ctx context.Context, c config.Config) error {
 		return err
 	}
 	return errors.Join(
+		c.CheckIsolation(),
 		checkNode(c),
 		checkControlPlane(ctx, c),
 	)
@@ -129,8 +131,10 @@ func explainClusterFile(path string) error {
 	case strings.Contains(text, "KubeletConfiguration") && !strings.Contains(text, "kind.x-k8s.io/"):
 	case strings.Contains(text, "proa.dev/v1"):
 		return fmt.Errorf("--config takes a KubeletConfiguration, but %s is a proa.yaml: pass it with -f", path)
-	case strings.Contains(text, "kind.x-k8s.io/") || strings.Contains(text, "k3d.io/"):
-		return fmt.Errorf("--config takes a KubeletConfiguration, but %s describes a cluster of kind or k3d: write a proa.yaml, and pass it with -f", path)
+	case strings.Contains(text, "kind.x-k8s.io/"):
+		return fmt.Errorf("--config takes a KubeletConfiguration, but %s describes a cluster of kind: pass it with -f", path)
+	case strings.Contains(text, "k3d.io/"):
+		return fmt.Errorf("--config takes a KubeletConfiguration, but %s describes a cluster of k3d: write a proa.yaml, and pass it with -f", path)
 	}
 	return nil
 }

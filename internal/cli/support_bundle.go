@@ -25,7 +25,7 @@ import (
 
 func newSupportBundle(findCluster clusterFinder) *cobra.Command {
 	return &cobra.Command{
-		Use:   "support-bundle [FILE]",
+		Use:   "support-bundle [FILE|-]",
 		Short: "Collect status and logs for a bug report",
 		Long: `Write an archive with this host's status, versions, checks, logs, firewall rules and
 routes, and on a server with the state of nodes, pods and events. It also works while
@@ -47,7 +47,7 @@ and so may a secret that is part of one of those. Read the archive before you sh
 				return rerunRootless(cmd.Context(), l, rootless.Temporary)
 			}
 			path := append(args, time.Now().Format("proa-support-20060102-150405.tar.gz"))[0]
-			if err := trust.CheckTarget(path); err != nil {
+			if err := trust.CheckTarget(path); err != nil && path != "-" {
 				return err
 			}
 			var archive bytes.Buffer
@@ -58,6 +58,9 @@ and so may a secret that is part of one of those. Read the archive before you sh
 			})
 			if err != nil {
 				return err
+			}
+			if path == "-" {
+				return errorOf(archive.WriteTo(cmd.OutOrStdout()))
 			}
 			if err := atomicfile.Write(path, archive.Bytes(), 0o600); err != nil {
 				return err

@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/kind"
 	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
@@ -42,12 +43,13 @@ func readRequest(cmd *cobra.Command) (r request, err error) {
 		return r, err
 	}
 	if flags.Changed(fileFlag) {
-		fromFile, err := r.readFile(flags, cmd.InOrStdin())
+		fromFile, err := r.readFile(flags, cmd.InOrStdin(), cmd.ErrOrStderr())
 		if err != nil {
 			return r, err
 		}
 		r.values, r.reset = fromFile.With(r.values), append(r.reset, settings.ResetAll)
 	}
+	r.values = r.values.WithFirstNode()
 	defaults := settings.Values{}
 	if slices.Contains(r.reset, settings.ResetAll) || slices.Contains(r.reset, settings.RegistriesKey) {
 		defaults[settings.RegistriesKey] = []string{settings.NoRegistries}
@@ -80,8 +82,8 @@ func checkReset(names []string) error {
 
 // readFile returns the settings in proa.yaml. It also sets their flags, from which the cluster is selected. If the
 // command line already selects a cluster, the keys that select one are ignored.
-func (r request) readFile(flags *pflag.FlagSet, stdin io.Reader) (settings.Values, error) {
-	f, err := readSettingsFile(r.file, stdin)
+func (r request) readFile(flags *pflag.FlagSet, stdin io.Reader, notes io.Writer) (settings.Values, error) {
+	f, err := readSettingsFile(r.file, stdin, notes)
 	if err != nil {
 		return nil, err
 	}
@@ -97,23 +99,23 @@ func (r request) readFile(flags *pflag.FlagSet, stdin io.Reader) (settings.Value
 	return values, values.Fill(flags)
 }
 
-func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {
+func readSettingsFile(path string, stdin io.Reader, notes io.Writer) (*settings.File, error) {
 	if path == "-" {
-		return settings.Read("standard input", stdin)
+		return kind.ReadSettings("standard input", stdin, false, notes)
 	}
 	f, err := trust.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", fileFlag, err)
 	}
 	defer f.Close()
-	return settings.Read(path, f)
+	return kind.ReadSettings(path, f, false, notes)
 }
 
 // checkRereadable returns an error if --file is standard input or a pipe. Entering a cluster's namespaces re-executes
 // the command, which reads the file a second time.
 func (r request) checkRereadable() error {
 	if info, err := os.Stat(r.file); r.file == "-" || err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("--%s: a rootless or copied cluster needs a regular file, not standard input or a pipe", fileFlag)
+		return fmt.Errorf("--%s: a rootless, isolated or copied cluster needs a regular file, not standard input or a pipe", fileFlag)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 
 // Recorded returns the settings that cluster.json stores, except for those that have their defaults.
 func (c Cluster) Recorded() settings.Values {
-	s := settings.Settings{APIPort: c.APIPort, Node: Node{Name: c.Node}, CRISocket: c.Runtime, CNI: c.CNI, Network: c.Network.flags()}
+	s := settings.Settings{APIPort: c.APIPort, Isolated: c.Isolated, Node: Node{Name: c.Node}, CRISocket: c.Runtime, CNI: c.CNI, Network: c.Network.flags()}
 	if c.Etcd != nil {
 		s.Etcd = *c.Etcd
 	}

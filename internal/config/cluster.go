@@ -48,6 +48,8 @@ type Cluster struct {
 	Joined string `json:"joined,omitempty"`
 	// EtcdPort is the peer port of the embedded etcd. It is 0 until other servers are allowed to join.
 	EtcdPort int `json:"etcdPort,omitempty"`
+	// Isolated is the setting of --isolated.
+	Isolated bool `json:"isolated,omitempty"`
 	// Template is the data directory or backup that this cluster was copied from, if any. It need not exist any more.
 	Template string `json:"template,omitempty"`
 }

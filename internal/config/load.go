@@ -89,7 +89,7 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 }
 
 func createCluster(path string, want Config, network Network, others []podnet.Ranges) (Cluster, error) {
-	ranges, err := podnet.RangesOf(want.ClusterCIDRs, want.ServiceCIDRs)
+	ranges, err := podnet.RangesOf(initialPods(want, others), want.ServiceCIDRs)
 	if err == nil {
 		ranges, err = podnet.ChooseRanges(ranges, others...)
 	}
@@ -100,7 +100,7 @@ func createCluster(path string, want Config, network Network, others []podnet.Ra
 	if err != nil {
 		return Cluster{}, err
 	}
-	c := Cluster{Mark: layout.CurrentMark(), Node: node, APIPort: cmp.Or(want.APIPort, DefaultAPIPort), Ranges: ranges, Network: network}
+	c := Cluster{Mark: layout.CurrentMark(), Node: node, APIPort: cmp.Or(want.APIPort, DefaultAPIPort), Ranges: ranges, Network: network, Isolated: want.Isolated}
 	if len(want.Etcd.Endpoints) > 0 {
 		c.Etcd = &want.Etcd
 	}

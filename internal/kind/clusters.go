@@ -1,6 +1,7 @@
 package kind
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,7 +50,7 @@ func (h Host) candidates(ctx context.Context) ([]*cluster, error) {
 		return nil, err
 	}
 	for _, c := range listed.Clusters {
-		if c.host = h; !c.Rootless && c.Driver != string(Docker) && os.Geteuid() > 0 {
+		if c.host = h; !c.Rootless && cmp.Or(c.Driver, "host") == "host" && os.Geteuid() > 0 {
 			c.mode = Sudo
 		}
 	}

@@ -1,6 +1,8 @@
 package kind
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
 
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/kind/translate"
 )
 
@@ -64,13 +67,23 @@ func (h Host) translateFrom(config io.Reader, o translate.Options) (c translate.
 	return c, err
 }
 
-// Convert returns the proa.yaml for kind's configuration file, and writes remarks about it to notes.
-func Convert(config io.Reader, inContainer bool, notes io.Writer) ([]byte, error) {
-	c, err := Host{Err: notes}.translateFrom(config, translate.Options{InContainer: inContainer})
+// ReadSettings is like settings.Read, but also accepts kind's configuration file, about which it writes remarks to notes.
+func ReadSettings(path string, r io.Reader, inContainer bool, notes io.Writer) (*settings.File, error) {
+	buffered := bufio.NewReaderSize(r, translate.MaxFileBytes)
+	if start, err := buffered.Peek(translate.MaxFileBytes); err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	} else if !translate.IsConfig(start) {
+		return settings.Read(path, buffered)
+	}
+	c, err := Host{Err: notes}.translateFrom(buffered, translate.Options{InContainer: inContainer})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	text, err := c.YAML()
 	if err != nil {
 		return nil, err
 	}
-	return c.YAML()
+	return settings.Read(path+", as `proa kind convert` prints it", bytes.NewReader(text))
 }
 
 func freePort() (uint16, error) {

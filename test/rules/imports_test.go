@@ -84,6 +84,8 @@ var joins = map[string]string{
 var procedures = map[string]struct{ why, imports string }{
 	"config": {"cluster.json stores the address ranges", "network/podnet"},
 
+	"kind": {"it reads images from the caller's Docker or podman", "runtime"},
+
 	"cluster/lifecycle": {"it sequences up, down, restore and recover", `cluster/backup cluster/cleanup cluster/control cluster/datadir cluster/host
 		cluster/kubeconfig cluster/rootless cluster/safemode cluster/service cluster/startup cluster/template cluster/userconfig controlplane/etcd
 		controlplane/addons controlplane/membership/join diagnose/doctor`},

@@ -60,6 +60,8 @@ type Status struct {
 
 	Localhost []Forward `json:"localhost,omitempty"` // the ports of LoadBalancer Services
 	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // nil unless in safe mode; Problem then mentions it too
+	// Published lists the ports of the host that are mapped to nodes, as ADDRESS:PORT/PROTOCOL.
+	Published []string `json:"published,omitempty"`
 	// NotOnLocalhost maps a Service (namespace/name) to the reason why one of its ports is not served on localhost.
 	NotOnLocalhost map[string]string `json:"notOnLocalhost,omitempty"`
 }

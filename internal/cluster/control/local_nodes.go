@@ -14,6 +14,7 @@ import (
 type LocalNodes interface {
 	List(ctx context.Context) ([]LocalNode, error)
 	Ensure(ctx context.Context, total int) error
+	Apply(ctx context.Context, nodes []NodeSpec) error
 	Add(ctx context.Context, n NodeSpec) (name string, err error)
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
@@ -26,6 +27,9 @@ type NodeSpec struct {
 	Labels  []string `json:"labels,omitempty"`
 	Taints  []string `json:"taints,omitempty"`
 	MaxPods int      `json:"maxPods,omitempty"` // 0 uses the server's value
+	Ports   []string `json:"ports,omitempty"`
+	Mounts  []string `json:"mounts,omitempty"`
+	Kubelet string   `json:"kubelet,omitempty"` // "" uses the server's --kubelet-settings
 }
 
 // NodeState is the state of a local node's process.
@@ -75,6 +79,7 @@ const localNodesPath = "/local-nodes/"
 func HandleLocalNodes(mux *http.ServeMux, get func() (LocalNodes, error)) {
 	handleNodes(mux, "list", get, func(n LocalNodes, ctx context.Context, _ any) ([]LocalNode, error) { return n.List(ctx) })
 	handleNodes(mux, "ensure", get, withoutResult(LocalNodes.Ensure))
+	handleNodes(mux, "apply", get, withoutResult(LocalNodes.Apply))
 	handleNodes(mux, "add", get, LocalNodes.Add)
 	handleNodes(mux, "start", get, withoutResult(LocalNodes.Start))
 	handleNodes(mux, "stop", get, withoutResult(LocalNodes.Stop))
@@ -113,6 +118,10 @@ func (c nodesClient) List(ctx context.Context) (nodes []LocalNode, err error) {
 
 func (c nodesClient) Ensure(ctx context.Context, total int) error {
 	return c.call(ctx, "ensure", total, new(any))
+}
+
+func (c nodesClient) Apply(ctx context.Context, nodes []NodeSpec) error {
+	return c.call(ctx, "apply", nodes, new(any))
 }
 
 func (c nodesClient) Add(ctx context.Context, n NodeSpec) (name string, err error) {

@@ -197,7 +197,7 @@ func runEphemeral(ctx context.Context, c config.Config, hooks config.Hooks, pare
 		return err
 	}
 	defer cancel()
-	if c.APIPort == 0 && !template.IsCopy(c.Layout) {
+	if c.APIPort == 0 && !template.HasNamespaces(c) {
 		if hooks.Listener, err = net.Listen("tcp", listenAddress(c)); err != nil {
 			return err
 		}

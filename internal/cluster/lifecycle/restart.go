@@ -102,7 +102,7 @@ func findServer(l layout.Layout) (serverProcess, error) {
 	if err != nil {
 		return serverProcess{}, fmt.Errorf("read the server's environment: %w", err)
 	}
-	return serverProcess{pid, args[1:], strings.Split(strings.TrimSuffix(string(env), "\x00"), "\x00"), template.IsCopy(l)}, nil
+	return serverProcess{pid, args[1:], strings.Split(strings.TrimSuffix(string(env), "\x00"), "\x00"), template.HasNamespaces(config.Config{Layout: l})}, nil
 }
 
 func isEphemeralFlag(arg string) bool {

@@ -76,7 +76,7 @@ func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error)
 	if datadir.NeedsRoot(c.Layout) {
 		return rootless.Config{}, process.ErrNotRoot
 	}
-	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c)}
+	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c), NoNodePorts: c.IsIsolated()}
 	if namespacesOf(c.Layout, config).Exist() {
 		return config, nil
 	}

@@ -27,5 +27,5 @@ func enterCopy(ctx context.Context, progress io.Writer, c config.Config, moreArg
 	if err := template.Create(ctx, progress, c); err != nil {
 		return err
 	}
-	return template.Enter(ctx, c.Layout, moreArgs...)
+	return template.Enter(ctx, c, moreArgs...)
 }

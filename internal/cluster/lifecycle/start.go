@@ -195,7 +195,7 @@ func spawn(l layout.Layout, args, env []string) (*exec.Cmd, *os.File, error) {
 	if unix.CloseRange(3, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC) != nil {
 		process.CloseOnExec()
 	}
-	err = template.Inside(l, cmd.Start)
+	err = template.Inside(config.Config{Layout: l}, cmd.Start)
 	w.Close()
 	if err != nil {
 		r.Close()

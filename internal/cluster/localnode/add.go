@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proa-project/proa/internal/cluster/control"
-	"github.com/proa-project/proa/internal/cluster/enclave"
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
@@ -90,7 +89,7 @@ func (c Config) checkSupported() error {
 	if c.Cluster.Runtime != "" || c.Cluster.CNI.ConfDir != "" {
 		return errors.New("local nodes need the built-in runtime and network, but the cluster uses --container-runtime-endpoint or --cni-conf-dir")
 	}
-	if _, err := enclave.Open(c.Layout); err == nil {
+	if c.Cluster.Template != "" {
 		return errors.New("a cluster that was created with --from cannot have local nodes")
 	}
 	return nil

@@ -37,6 +37,7 @@ func (c Config) agentConfig(n control.NodeSpec, l layout.Layout, server string) 
 	node := c.Node
 	node.Name, node.Taints, node.MaxPods = n.Name, n.Taints, cmp.Or(n.MaxPods, node.MaxPods)
 	node.Labels = append([]string{Label + "=true"}, n.Labels...)
+	node.Ports, node.Mounts, node.Kubelet = n.Ports, n.Mounts, cmp.Or(n.Kubelet, node.Kubelet)
 	node.File = config.FileOrDefault(node.File, c.Layout.Kubelet())
 	node.ManifestPath, node.ManifestURL, node.ManifestURLHeaders = filepath.Join(l.Data, "manifests"), "", nil
 	network := config.NetworkFlags{PodMTU: "auto", Encryption: "auto"}

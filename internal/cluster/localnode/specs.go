@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
@@ -99,8 +99,8 @@ func (all specs) with(added []control.NodeSpec, taken []string) (specs, error) {
 
 // checkName returns an error unless the name is valid for a node, a host and a directory.
 func checkName(name string) error {
-	if len(validation.IsDNS1123Label(name)) > 0 {
-		return fmt.Errorf("%.80q is not a valid node name: use at most 63 lowercase letters, digits and inner hyphens", name)
+	if err := nodespec.CheckName(name); err != nil {
+		return err
 	}
 	if pki.IsReservedName(name) {
 		return fmt.Errorf("the name %s is reserved for the API server", name)

@@ -30,6 +30,7 @@ type Config struct {
 	Cluster config.Cluster
 	Node    config.Node
 	Proxy   httpproxy.Settings // the proxy variables that the server was started with
+	Enclave *enclave.Enclave   // the server's namespaces; nil if it runs in the host's
 	API     kubernetes.Interface
 	Keyring func() pki.Keyring
 	Log     *slog.Logger

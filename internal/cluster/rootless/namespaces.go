@@ -25,9 +25,10 @@ type Config struct {
 	Run string `json:"run"`
 	// APIPort is the API server port to forward from the host, along with the NodePorts. If it is 0, no network is set
 	// up, which is enough for commands that only access files.
-	APIPort  int      `json:"apiPort"`
-	User     int      `json:"user"` // the user's ID on the host
-	Lifetime Lifetime `json:"lifetime"`
+	APIPort     int      `json:"apiPort"`
+	NoNodePorts bool     `json:"noNodePorts,omitempty"`
+	User        int      `json:"user"` // the user's ID on the host
+	Lifetime    Lifetime `json:"lifetime"`
 	// Holder is the command line of the process that keeps the namespaces alive. It must call Hold with this
 	// configuration.
 	Holder []string `json:"-"`
@@ -89,7 +90,7 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 	if r.Network.alive() {
 		return r, made, advice.Errorf("port %d is forwarded to this cluster; run %s first to change --api-port", r.APIPort, advice.Run("down"))
 	}
-	if r.Network, err = startNetwork(ctx, r.Holder.PID, c.APIPort); err != nil {
+	if r.Network, err = c.startNetwork(ctx, r.Holder.PID); err != nil {
 		if made {
 			err = errors.Join(err, r.Holder.end())
 		}

@@ -36,7 +36,7 @@ func mountNetworkNamespace() error {
 
 // startNetwork connects the network namespace of the process with PID holder to the host's network, and forwards the
 // API server port and the NodePorts into it.
-func startNetwork(ctx context.Context, holder, apiPort int) (process, error) {
+func (c Config) startNetwork(ctx context.Context, holder int) (process, error) {
 	// Use /tmp, because Debian's AppArmor profile for pasta allows it.
 	dir, err := os.MkdirTemp("/tmp", "proa-")
 	if err != nil {
@@ -44,10 +44,10 @@ func startNetwork(ctx context.Context, holder, apiPort int) (process, error) {
 	}
 	defer os.RemoveAll(dir)
 	if _, err := exec.LookPath("pasta"); err != nil {
-		return startSlirp(holder, apiPort, dir)
+		return startSlirp(holder, c.APIPort, dir)
 	}
 	pidFile := filepath.Join(dir, "pid")
-	arguments := pastaArguments(apiPort, pidFile)
+	arguments := c.pastaArguments(pidFile)
 	if err := startPasta(ctx, holder, arguments); err != nil && startPasta(ctx, holder, append(arguments, offline...)) != nil {
 		return process{}, err
 	}
@@ -74,10 +74,14 @@ func startPasta(ctx context.Context, holder int, arguments []string) error {
 }
 
 // pastaArguments returns the arguments for pasta(1). They disable access from pods to the host's loopback addresses.
-func pastaArguments(apiPort int, pidFile string) []string {
+func (c Config) pastaArguments(pidFile string) []string {
+	tcp, udp := fmt.Sprintf("%d,%s", c.APIPort, nodePorts), nodePorts
+	if c.NoNodePorts {
+		tcp, udp = strconv.Itoa(c.APIPort), "none"
+	}
 	return []string{
 		"--config-net", "--quiet", "--no-map-gw", "--no-netns-quit", "--pid", pidFile,
-		"--tcp-ports", fmt.Sprintf("%d,%s", apiPort, nodePorts), "--udp-ports", nodePorts,
+		"--tcp-ports", tcp, "--udp-ports", udp,
 		"--tcp-ns", "none", "--udp-ns", "none", "--netns", networkNamespace,
 	}
 }

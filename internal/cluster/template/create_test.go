@@ -11,6 +11,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
@@ -31,7 +32,7 @@ func TestRejectsSharedState(t *testing.T) {
 		{flags: config.Config{Settings: settings.Settings{Etcd: external}}, want: "--etcd-servers"},
 		{flags: config.Config{Settings: settings.Settings{CRISocket: socket}}, want: "--container-runtime-endpoint"},
 		{flags: config.Config{Settings: settings.Settings{CNI: cni}}, want: "--cni-conf-dir"},
-		{flags: config.Config{Settings: settings.Settings{Nodes: 2}}, want: "--nodes"},
+		{flags: config.Config{Settings: settings.Settings{Nodes: nodespec.Nodes{Count: 2}}}, want: "--nodes"},
 	} {
 		from := layout.Layout{Data: t.TempDir()}
 		c.template.Mark, c.template.ID, c.template.Node, c.template.APIPort = layout.CurrentMark(), "A", "own", config.DefaultAPIPort

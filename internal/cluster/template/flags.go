@@ -36,7 +36,7 @@ func Flags(c config.Config) (settings.Values, error) {
 // checkFlags rejects flags that could make a copied cluster share state with its source.
 func checkFlags(c config.Config) error {
 	switch {
-	case c.APIOnly || c.Nodes > 1:
+	case c.APIOnly || c.Nodes.Count > 1:
 		return errors.New("a copied cluster has exactly one node: leave out --api-only and --nodes")
 	case len(c.Etcd.Endpoints) > 0:
 		return errors.New("a copied cluster uses the embedded etcd: leave out --etcd-servers")

@@ -60,6 +60,20 @@ func (n Nodes) String() string {
 	return string(text)
 }
 
+// Find returns one of the additional nodes by its name.
+func (n Nodes) Find(name string) (Node, bool) {
+	for i := 1; i < n.Count; i++ {
+		node := Node{Name: fmt.Sprint("worker-", i)}
+		if n.List != nil {
+			node = n.List[i]
+		}
+		if node.Name == name {
+			return node, true
+		}
+	}
+	return Node{}, false
+}
+
 func parseList(text string) ([]Node, error) {
 	var items []map[string]yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &items); err != nil || len(items) > Max {

@@ -30,6 +30,9 @@ func (s syntax) mapPaths(elements []string, replace func(string) (string, error)
 }
 
 func (s syntax) mapElement(element string, replace func(string) (string, error)) (string, error) {
+	if s.mapParts != nil {
+		return s.mapParts(element, replace)
+	}
 	if s.isPath != nil && s.isPath(element) {
 		return replace(element)
 	}

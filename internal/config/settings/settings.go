@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
 // Settings is the resolved value of every setting; the table documents the fields. It is plain data, is passed by
@@ -11,7 +13,7 @@ import (
 type Settings struct {
 	Kubeconfig string
 	NoService  bool
-	Nodes      int
+	Nodes      nodespec.Nodes
 	Ephemeral  bool
 	APIOnly    bool
 	Template   Template
@@ -20,6 +22,8 @@ type Settings struct {
 	APIPort        int
 	ClusterCIDRs   CIDRs
 	ServiceCIDRs   CIDRs
+	Isolated       bool
+	APIAddress     netip.Addr
 	NodeIP         netip.Addr
 	LocalhostPorts bool
 	Network        Network
@@ -33,6 +37,8 @@ type Settings struct {
 	Addons           []string
 	Registry         Registry
 	Controllers      []string // if nil, all controllers run, unless APIOnly is set
+	StorageClass     string
+	Issuer           string
 	SnapshotInterval time.Duration
 	Authentication   string
 	Encryption       string
@@ -123,6 +129,8 @@ type Node struct {
 	EvictionHard              []string // thresholds such as memory.available<100Mi
 	Labels                    []string // key=value
 	Taints                    []string // key=value:effect
+	Ports, Mounts             []string // in the syntax of package nodespec
+	Kubelet                   string   // fields that override those of File, as JSON
 	CredentialProviders       string   // CredentialProviderConfig path; defaults to credential-providers.yaml in the data directory
 	CredentialProviderDir     string   // plugin directory; defaults to credential-providers in the data directory
 }

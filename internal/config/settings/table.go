@@ -1,12 +1,15 @@
 package settings
 
 import (
+	"errors"
 	"math"
 	"slices"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
 // MaxNodes limits the nodes on a host, including the server's.
-const MaxNodes = 32
+const MaxNodes = nodespec.Max
 
 const (
 	rangeInUse     = "%[2]s: the cluster already uses %[1]s, which cannot be changed because existing objects use these addresses"
@@ -44,9 +47,9 @@ func generalSettings(s *Settings) []Setting {
 		Change: Change{Note: "fixed at creation"},
 		Help:   `"docker" or "podman" to run the cluster in a container, or "host" (default: the previous value, $PROA_DRIVER, or host on Linux)`,
 	}, {
-		Name: "nodes", value: one(&s.Nodes, integer(1, MaxNodes)), Storage: Handled,
+		Name: NodesKey, value: one(&s.Nodes, nodes), Storage: Handled,
 		Change: Change{Note: "nodes stay until `proa node remove`"},
-		Help:   "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)",
+		Help:   "number of nodes on this host, including the server's, or a list of their names, labels, taints, ports and mounts; missing ones are added (default: the existing ones, or 1)",
 	}, {
 		Name: "kubeconfig", value: one(&s.Kubeconfig, file), For: allNodes, Storage: Handled,
 		Help: "on a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)",
@@ -109,6 +112,16 @@ func networkSettings(s *Settings) []Setting {
 		Change: fixed("--service-cidr " + rangeInUse),
 		Help:   "Service CIDR of a new cluster, or two for dual-stack (default: 10.43.0.0/16 or the next free range, and one per IP family of the pods)",
 	}, {
+		Name: "isolated", value: one(&s.Isolated, boolean), For: servers, Storage: Recorded,
+		Change: Change{Note: "fixed at creation", Allow: func(_, _ string, _ bool) error { return errors.New("--isolated applies only to a new cluster") }},
+		Help:   "run a new cluster in its own network namespace, so that it takes no ports of the host but the API server's and those that you map",
+	}, {
+		Name: "api-address", value: one(&s.APIAddress, address), For: servers,
+		Help: "with --isolated, address of the host at which the API server listens besides 127.0.0.1",
+	}, {
+		Name: "publish", value: list(&s.Node.Ports, portMapping),
+		Help: "ports of the host that lead to the node, as [ADDRESS:]HOSTPORT:NODEPORT[/udp]; the default address is 127.0.0.1",
+	}, {
 		Name: "node-ip", value: one(&s.NodeIP, address),
 		Help: "IP address at which other hosts reach this one (default: the source address of the route to the server)",
 	}, {
@@ -133,6 +146,12 @@ func nodeSettings(s *Settings) []Setting {
 	return []Setting{{
 		Name: "config", value: one(&s.Node.File, file),
 		Help: "path to a KubeletConfiguration file (default: kubelet.yaml in the data directory, if present)",
+	}, {
+		Name: "kubelet-settings", value: one(&s.Node.Kubelet, kubeletFields), Traits: Portable | Inherited,
+		Help: "fields of a KubeletConfiguration that override the file's, such as {seccompDefault: false}",
+	}, {
+		Name: "mount", value: list(&s.Node.Mounts, mount),
+		Help: "files of the host that hostPath and local volumes find at another path, as HOSTPATH:NODEPATH[:ro]",
 	}, {
 		Name: "node-name", value: one(&s.Node.Name, text), Storage: Recorded,
 		Change: fixed("cannot rename node %s to %s: pods are bound to the node by name"),
@@ -192,6 +211,13 @@ func controlPlaneSettings(s *Settings) []Setting {
 	}, {
 		Name: "controllers", value: list(&s.Controllers, text), Traits: Portable | Inherited,
 		Help: "controllers to run, in kube-controller-manager's syntax, such as *,-job-controller; -scheduler turns the scheduler off (default: all)",
+	}, {
+		Name: "storage-class", value: one(&s.StorageClass, objectName), Traits: Portable | Inherited, Change: Change{Note: "the previous class stays"},
+		Help: "name of the built-in default StorageClass (default: local-path)",
+	}, {
+		Name: "service-account-issuer", value: one(&s.Issuer, text), Traits: Portable | Inherited,
+		Change: whileStopped("another --service-account-issuer invalidates the tokens of running pods"),
+		Help:   "issuer and default audience of service account tokens (default: https://kubernetes.default.svc)",
 	}, {
 		Name: "snapshot-interval", value: one(&s.SnapshotInterval, duration), Default: "6h0m0s", Traits: Portable,
 		Help: "interval between automatic snapshots; 0 disables them",

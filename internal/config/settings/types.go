@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/distribution/reference"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
 func verbatim(text string) (string, error) { return text, nil }
@@ -63,7 +65,13 @@ var (
 		parse:  parseMTU,
 	}
 
-	image       = typeOf[string]{syntax: syntax{isPath: isArchive}, parse: parseImage}
+	image      = typeOf[string]{syntax: syntax{isPath: isArchive}, parse: parseImage}
+	objectName = text.checked(func(name string) error {
+		if name != "" && nodespec.CheckName(name) != nil {
+			return errors.New("use at most 63 lowercase letters, digits, and inner hyphens and dots")
+		}
+		return nil
+	})
 	clusterName = text.checked(CheckClusterName)
 	// template rejects "", so that an unset shell variable does not silently create an empty cluster.
 	template = typeOf[string]{

@@ -26,6 +26,8 @@ type syntax struct {
 	isSwitch bool                      // the flag without a value means "true"
 	isPath   func(element string) bool // nil if no element is a path on the host
 	pathKeys []string                  // the keys, at any depth of a document, whose values are paths on the host
+	// mapParts replaces the paths on the host in an element that has a syntax of its own.
+	mapParts func(element string, replace func(string) (string, error)) (string, error)
 }
 
 // typeOf converts between text and T.

@@ -46,10 +46,21 @@ func (v value) node(elements []string) (*yaml.Node, error) {
 		n, err := onlyDocument([]byte(elements[0]))
 		if err == nil {
 			restyle(n, 2)
+			unquoteKeys(n)
 		}
 		return n, err
 	}
 	return scalar(elements[0]), nil
+}
+
+// unquoteKeys makes a document that was JSON look like the rest of the file.
+func unquoteKeys(n *yaml.Node) {
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 0 {
+			child.Style = 0
+		}
+		unquoteKeys(child)
+	}
 }
 
 func scalar(text string) *yaml.Node {

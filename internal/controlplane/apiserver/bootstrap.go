@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -31,7 +32,9 @@ func (s *Server) bootstrap(ctx context.Context) error {
 	}
 	g.Go(func() error { return s.ensureServiceCIDR(gctx) })
 	g.Go(func() error { return s.syncKubernetesService(gctx) })
-	g.Go(func() error { return ensure(gctx, d, "storageclasses.storage.k8s.io", localpath.StorageClass(), nil) })
+	builtIn := localpath.StorageClass()
+	builtIn.Name = cmp.Or(s.config.StorageClass, builtIn.Name)
+	g.Go(func() error { return ensure(gctx, d, "storageclasses.storage.k8s.io", builtIn, nil) })
 	for _, class := range scheduling.SystemPriorityClasses() {
 		g.Go(func() error { return ensure(gctx, d, "priorityclasses.scheduling.k8s.io", class, nil) })
 	}

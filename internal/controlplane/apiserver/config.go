@@ -34,6 +34,7 @@ type Config struct {
 
 	// ServiceAccountKeys verify service account tokens. The first key also signs new tokens.
 	ServiceAccountKeys   []crypto.Signer
+	StorageClass         string   // name of the built-in class; default local-path
 	ServiceAccountIssuer string   // default https://kubernetes.default.svc
 	APIAudiences         []string // default: the issuer
 

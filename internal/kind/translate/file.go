@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	apiVersion   = "kind.x-k8s.io/v1alpha4"
-	maxFileBytes = 256 << 10
+	apiVersion = "kind.x-k8s.io/v1alpha4"
+	// MaxFileBytes limits the size of the file.
+	MaxFileBytes = 256 << 10
 )
 
 var (
@@ -33,12 +34,12 @@ func IsConfig(data []byte) bool {
 
 // Read parses kind's configuration file. Like kind, it rejects unknown keys.
 func Read(r io.Reader) (c v1alpha4.Cluster, err error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
+	data, err := io.ReadAll(io.LimitReader(r, MaxFileBytes+1))
 	if err != nil {
 		return c, fmt.Errorf("error reading file: %w", err)
 	}
-	if len(data) > maxFileBytes {
-		return c, fmt.Errorf("the config is larger than %d KiB", maxFileBytes>>10)
+	if len(data) > MaxFileBytes {
+		return c, fmt.Errorf("the config is larger than %d KiB", MaxFileBytes>>10)
 	}
 	if data, err = bom.ToUTF8(data); err != nil {
 		return c, err

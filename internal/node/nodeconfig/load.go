@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/node/credentialprovider"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/settings"
@@ -70,6 +71,9 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 	if err = errors.Join(flags, err); err != nil {
 		return nil, fmt.Errorf("node configuration: %w", err)
 	}
+	if s.Mounts, err = nodespec.ParseMounts(c.Mounts); err != nil {
+		return nil, err
+	}
 	s.Register.Labels, err = parseLabels(c.Labels)
 	return s, err
 }
@@ -84,12 +88,17 @@ func CheckFlags(c config.Node) error {
 		return err
 	}
 	_, err := parseLabels(c.Labels)
-	return err
+	_, portsErr := nodespec.ParsePorts(c.Ports)
+	_, mountsErr := nodespec.ParseMounts(c.Mounts)
+	return errors.Join(err, portsErr, mountsErr)
 }
 
 // applyFlags overrides the configuration file with the flags that were set.
 func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
 	var errs []error
+	if err := settings.Override(to, c.Kubelet); err != nil {
+		errs = append(errs, fmt.Errorf("kubelet settings: %w", err))
+	}
 	if c.ManifestPath != "" {
 		to.StaticPodPath = c.ManifestPath
 	}

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/diagnose/doctor"
+	"github.com/proa-project/proa/internal/kind"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+func newKind() *cobra.Command {
+	return &cobra.Command{
+		Use:   "kind",
+		Short: "Run kind's commands on proa",
+		Long: `Take the command line and the configuration file of kind, so that existing scripts
+work unchanged. A link to proa that is called kind does the same.`,
+		Example: `  proa kind create cluster
+  eval "$(proa kind env)"    # puts such a link on PATH`,
+		Annotations:        declare(changes, needsNothing),
+		DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			h := kind.Host{
+				Executable: process.Executable(), Modes: []kind.Mode{kind.Sudo, kind.Rootless, kind.Docker}, CheckRootless: checkRootlessMode,
+				In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(),
+			}
+			if os.Geteuid() == 0 {
+				h.Modes = []kind.Mode{kind.Root, kind.Docker}
+			}
+			if code := kind.Main(cmd.Context(), args, h); code != 0 {
+				return process.ExitCode(code)
+			}
+			return nil
+		},
+	}
+}
+
+func checkRootlessMode() error {
+	for _, p := range doctor.Run(doctor.RootlessChecks(0)) {
+		if p.Fatal() {
+			return errors.New(p.String())
+		}
+	}
+	return nil
+}
+
+// calledAsKind reports whether args are kind's command line. proa runs its own executable for servers and under sudo,
+// so its own commands must keep working in a copy that is called kind.
+func calledAsKind(root *cobra.Command, args []string) bool {
+	if filepath.Base(args[0]) != "kind" {
+		return false
+	}
+	first := append(slices.Clone(args), "")[1]
+	own := slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == first })
+	return first == "version" || first == "completion" || !own && !strings.HasPrefix(first, "--"+dataDirFlag)
+}
