@@ -17,6 +17,7 @@ import (
 	"k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -36,6 +37,9 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 	maps.Copy(created, s.simplePlugins(a, settings))
 	chain := s.mandatoryPlugins(a)
 	for _, name := range settings.Plugins {
+		if s.config.API.Lacks(kubeversion.Plugin, name) {
+			continue
+		}
 		if parts, ok := created[name]; ok {
 			chain = append(chain, parts...)
 			continue

@@ -12,22 +12,26 @@ import (
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
 // mandatoryPlugins do what upstream does outside admission, mostly in its storage layer, so they cannot be disabled.
 func (s *Server) mandatoryPlugins(a authorizer.Authorizer) []admission.Interface {
-	return []admission.Interface{
+	plugins := []admission.Interface{
 		admit.ServiceAccountToken(admit.TokenSecrets{Account: s.serviceAccount, Sign: s.issuer.Legacy, CA: s.rootCA}),
 		admit.ProtectSystemPriorityClasses(),
 		admit.ClaimAdminAccess(s.latestNamespace),
 		admit.ClaimTemplateAdminAccess(s.latestNamespace),
 		admit.AllocationAdminAccess(s.latestNamespace),
-		admit.ClaimStatus(a),
 		admit.PolicyParams{Authorizer: a, Policy: s.storedPolicy, Resource: s.resourceOfKind},
 		admit.PodCertificateSigning(a),
 	}
+	if !s.config.API.Lacks(kubeversion.Plugin, "ClaimStatus") {
+		plugins = append(plugins, admit.ClaimStatus(a))
+	}
+	return plugins
 }
 
 // simplePlugins returns the plugins whose creation cannot fail and starts nothing, by upstream's names.
@@ -55,7 +59,7 @@ func (s *Server) simplePlugins(a authorizer.Authorizer, c *admit.Settings) map[s
 		"LimitRanger":                          {admit.PodLimitRanger(limits), admit.ClaimLimitRanger(limits)},
 		"NamespaceAutoProvision":               {admit.NamespaceAutoProvision(namespace, s.client.CoreV1().Namespaces())},
 		"NamespaceExists":                      {admit.NamespaceExists(namespace)},
-		"NodeDeclaredFeatureValidator":         {admit.DeclaredFeatures(node, newEffectiveVersion().BinaryVersion())},
+		"NodeDeclaredFeatureValidator":         {admit.DeclaredFeatures(node, s.effectiveVersion().BinaryVersion())},
 		"NodeRestriction":                      {admit.NewNodeRestriction(s.nodeObjects(a))},
 		"OwnerReferencesPermissionEnforcement": {admit.OwnerReferencesPermissionEnforcement(a, s.discoverKind)},
 		"PersistentVolumeClaimResize":          {admit.ClaimResize(getter[*storagev1.StorageClass](s, storageClasses))},
@@ -82,7 +86,7 @@ func (s *Server) newPlugin(name string, c *admit.Settings) (admission.Interface,
 	case "ResourceQuota":
 		return s.quotaPlugin(c)
 	case "PodSecurity":
-		return admit.NewPodSecurity(c.PodSecurity, getter[*corev1.Namespace](s, "namespaces"), func(ctx context.Context, namespace string) ([]*corev1.Pod, error) {
+		return admit.NewPodSecurity(c.PodSecurity, int(s.config.API.Minor()), getter[*corev1.Namespace](s, "namespaces"), func(ctx context.Context, namespace string) ([]*corev1.Pod, error) {
 			return list[*corev1.Pod](ctx, s, "pods", namespace)
 		})
 	}

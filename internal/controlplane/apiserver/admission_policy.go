@@ -51,7 +51,7 @@ func (s *Server) policyPlugins(a authorizer.Authorizer, c *admit.Settings) (map[
 		return nil, err
 	}
 	s.mapper = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(s.client.Discovery()))
-	generic := initializer.New(policyClient{s.client, s.schemasUnsettled}, client, s.informers, a, utilfeature.DefaultFeatureGate, newEffectiveVersion(), s.stopped, s.mapper)
+	generic := initializer.New(policyClient{s.client, s.schemasUnsettled}, client, s.informers, a, utilfeature.DefaultFeatureGate, s.effectiveVersion(), s.stopped, s.mapper)
 	hooks := webhookinit.NewPluginInitializer(
 		s.webhookClients, s.services())
 

@@ -32,10 +32,10 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 	g, writing := errgroup.WithContext(ctx)
 	g.SetLimit(bootstrapWorkers)
 	w := &roleWriter{s: s, writes: g}
-	for _, want := range authz.DefaultClusterRoleBindings() {
+	for _, want := range s.emulator.ClusterRoleBindings() {
 		writeDefault(writing, w, "clusterrolebindings", &want, authz.ReconcileClusterRoleBinding)
 	}
-	for _, want := range authz.DefaultClusterRoles() {
+	for _, want := range s.emulator.ClusterRoles() {
 		writeDefault(writing, w, "clusterroles", &want, authz.ReconcileClusterRole)
 	}
 	for _, want := range authz.DefaultRoleBindings() {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/server/flagz"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
@@ -71,6 +72,9 @@ type Config struct {
 	Authentication     authn.Hooks
 
 	Admission admit.Options
+
+	// API selects the Kubernetes version and its optional features. See also emulation.ConfigureLibraries.
+	API kubeversion.API
 
 	// Resources lists the stored resources that are served; nil means all of them.
 	Resources []resource.Resource

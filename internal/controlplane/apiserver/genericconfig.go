@@ -24,7 +24,7 @@ const shutdownTimeout = 500 * time.Millisecond
 // are prebuilt.
 func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	g := genericserver.NewConfig(s.scheme.Codecs)
-	g.EffectiveVersion = newEffectiveVersion()
+	g.EffectiveVersion = s.effectiveVersion()
 	g.Flagz = s.config.Flags
 	g.LoopbackClientConfig = s.LoopbackConfig()
 	g.SkipOpenAPIInstallation = true
@@ -49,8 +49,10 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	if g.Authorization.Authorizer, err = authz.New(authz.NewNode(relations), s.rbac); err != nil {
 		return nil, err
 	}
+	g.Authorization.Authorizer = s.emulator.Authorizer(g.Authorization.Authorizer)
 	g.RuleResolver = s.rbac
 	g.BuildHandlerChainFunc = func(api http.Handler, c *genericserver.Config) http.Handler {
+		api = s.emulator.StrategicPatches(api, s.typeOf, c.MaxRequestBodyBytes, s.scheme.Codecs)
 		api = quantities.Patches{TypeOf: s.typeOf, MaxBytes: c.MaxRequestBodyBytes, Codecs: s.scheme.Codecs}.Wrap(api)
 		api = rejectInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
 		api = s.config.Replica.endStaleWatches(api, s.scheme.Codecs)

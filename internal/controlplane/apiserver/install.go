@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"reflect"
+	"slices"
 	"time"
 
 	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
@@ -18,6 +19,7 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 	genericserver "k8s.io/apiserver/pkg/server"
 
+	"github.com/proa-project/proa/internal/controlplane/apiserver/emulation"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 )
@@ -32,8 +34,10 @@ func (s *Server) installGroups(c *genericserver.Config) error {
 	if err != nil {
 		return err
 	}
-	s.storages, s.requestCodecs = all, quantities.NewCodecs(s.scheme.Codecs, s.scheme.Scheme)
+	s.storages, s.requestCodecs = all, quantities.NewCodecs(s.emulator.Codecs(s.scheme.Codecs, s.scheme.Scheme), s.scheme.Scheme)
+	s.router.Hides, s.router.SeesHidden = s.emulator.Hides, emulation.SeesHidden
 	for i, group := range groups {
+		group.Versions = slices.Concat(group.Versions, s.emulator.BetaVersions(group.Name))
 		if err := s.installGroup(c, group, all, groupPriorityBase+len(groups)-i); err != nil {
 			return fmt.Errorf("API group %q: %w", group.Name, err)
 		}
@@ -57,6 +61,9 @@ func (s *Server) installGroup(c *genericserver.Config, g registry.Group, all map
 		found, err := s.router.Install(s.generic.Handler.GoRestfulContainer, v)
 		if err != nil {
 			return err
+		}
+		if len(found) == 0 { // all are hidden
+			continue
 		}
 		manager.AddGroupVersion(g.Name, apidiscoveryv2.APIVersionDiscovery{
 			Freshness: apidiscoveryv2.DiscoveryFreshnessCurrent, Version: version, Resources: found,
@@ -114,7 +121,7 @@ func (s *Server) groupVersion(c *genericserver.Config, gv schema.GroupVersion, a
 		Defaulter:                   s.scheme,
 		Namer:                       runtime.Namer(meta.NewAccessor()),
 		UnsafeConvertor:             patchConvertor{runtime.UnsafeObjectConvertor(s.scheme.Scheme)},
-		TypeConverter:               s.converter,
+		TypeConverter:               s.emulator.TypeConverter(s.converter, s.scheme.Scheme),
 		EquivalentResourceRegistry:  s.generic.EquivalentResourceRegistry,
 		Authorizer:                  s.generic.Authorizer,
 		Admit:                       c.AdmissionControl,

@@ -130,6 +130,7 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	if err := s.bootstrapFlowControl(ctx); err != nil {
 		return err
 	}
+	s.raiseNodeVersions(ctx)
 	close(s.bootstrapped)
 	wg.Go(func() { s.maintainLocalAPIServices(ctx) })
 	wg.Go(func() { s.maintainServiceCIDRs(ctx) })

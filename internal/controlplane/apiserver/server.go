@@ -25,6 +25,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/alloc"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/emulation"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/inprocess"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
@@ -39,6 +40,7 @@ import (
 // Server is the API server. New creates it, Run runs it.
 type Server struct {
 	config    Config
+	emulator  *emulation.Emulator
 	log       *slog.Logger
 	scheme    *registry.Scheme
 	backend   *registry.Backend
@@ -102,6 +104,8 @@ func New(ctx context.Context, c Config) (*Server, error) {
 }
 
 func (s *Server) build(context.Context) (err error) {
+	s.emulator = emulation.New(s.config.API)
+	s.config.Resources = s.emulator.Resources(s.config.Resources)
 	if s.scheme, err = newScheme(s.config.Resources); err != nil {
 		return err
 	}
@@ -127,6 +131,9 @@ func (s *Server) build(context.Context) (err error) {
 	generic.AddHealthChecks(keyServers...)
 	s.openapi = openapi.NewHandler()
 	s.openapi.Aggregated = s.aggregator
+	if !s.config.API.IsDefault() {
+		s.openapi.Editor = s.emulator
+	}
 	if s.crds, err = s.newCustomResourceServer(generic); err != nil {
 		return err
 	}

@@ -50,6 +50,9 @@ func (s *Server) newStorages() (storageByVersion, error) {
 		}
 		s.generic.RegisterDestroyFunc(store.Destroy)
 		made[gvr] = store
+		for _, alias := range r.Aliases {
+			made[alias.WithResource(r.Name)] = store
+		}
 		s.stores[gvr.GroupResource().String()] = store
 	}
 	for alias, hub := range hubs {

@@ -70,14 +70,16 @@ func (r *Registrar) patch(ctx context.Context, existing, merged *v1.Node, now ti
 			return nil, err
 		}
 	}
-	if sameStatus(&existing.Status, &merged.Status) && now.Sub(r.reported) < reportEvery {
+	// The API server may drop or alter fields. Sending the same status again would have the same result.
+	repeated := sameStatus(&merged.Status, &r.sent) && sameStatus(&existing.Status, &r.stored)
+	if (repeated || sameStatus(&existing.Status, &merged.Status)) && now.Sub(r.reported) < reportEvery {
 		return current, nil
 	}
 	body := existing.DeepCopy()
 	body.Status = merged.Status
 	current, err := r.send(ctx, existing, body, "status")
 	if err == nil {
-		r.reported = now
+		r.reported, r.sent, r.stored = now, merged.Status, current.Status
 	}
 	return current, err
 }

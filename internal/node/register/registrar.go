@@ -96,6 +96,7 @@ type Registrar struct {
 
 	// Only Run's goroutine accesses these fields.
 	reported, imagesAt  time.Time
+	sent, stored        v1.NodeStatus // the last report, and what the API server made of it
 	machineAt           time.Time
 	lastReady, leasing  bool
 	leaseTasks          sync.WaitGroup

@@ -40,8 +40,9 @@ func (f PodLister) ListPods(ctx context.Context, namespace string) ([]*corev1.Po
 
 // NewPodSecurity returns the PodSecurity admission plugin. A namespace without pod-security labels gets the
 // configuration's defaults.
-func NewPodSecurity(config *podsecurityconfig.PodSecurityConfiguration, namespaces NamespaceGetter, pods PodLister) (PodSecurity, error) {
-	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
+// The "latest" standards are those of Kubernetes 1.minor.
+func NewPodSecurity(config *podsecurityconfig.PodSecurityConfiguration, minor int, namespaces NamespaceGetter, pods PodLister) (PodSecurity, error) {
+	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), new(podsecurityapi.MajorMinorVersion(1, minor)))
 	if err != nil {
 		return PodSecurity{}, err
 	}

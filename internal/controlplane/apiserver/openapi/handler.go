@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/sha512"
-	"embed"
 	"encoding/json"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -26,9 +24,6 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-//go:embed prebuilt
-var prebuilt embed.FS
-
 // Handler serves /openapi/v2 and /openapi/v3: the prebuilt files, merged with the
 // specifications of custom resources.
 type Handler struct {
@@ -38,9 +33,12 @@ type Handler struct {
 
 	// Aggregated serves the v3 documents of aggregated APIs. Nil if there are none.
 	Aggregated AggregatedSpecs
+	// Editor is nil if the prebuilt documents are served as they are.
+	Editor Editor
 
 	custom *mux.PathRecorderMux // serves only the documents of custom resources
-	index  func() (map[string]string, error)
+	index  func() (map[string]document, error)
+	edited sync.Map // from file name to a function that returns its content
 }
 
 // AggregatedSpecs serves the v3 documents of aggregated group versions.
@@ -58,7 +56,7 @@ func NewHandler() *Handler {
 	if err := h.V3.RegisterOpenAPIV3VersionedService(v3Path, h.custom); err != nil {
 		panic(err) // cannot happen: the input is constant
 	}
-	h.index = sync.OnceValues(hashes)
+	h.index = sync.OnceValues(h.listDocuments)
 	return h
 }
 
@@ -134,7 +132,7 @@ func (h *Handler) serveV2(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotAcceptable)
 		return
 	}
-	static, err := prebuilt.ReadFile("prebuilt/v2." + e.ending + ".gz")
+	static, err := h.read("", "", e.ending)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -226,8 +224,8 @@ func (h *Handler) serveIndex(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	for gv, hash := range known {
-		index.Paths[gv] = handler3.OpenAPIV3DiscoveryGroupVersion{ServerRelativeURL: hashedURL(gv, hash)}
+	for gv, d := range known {
+		index.Paths[gv] = handler3.OpenAPIV3DiscoveryGroupVersion{ServerRelativeURL: hashedURL(gv, d.hash)}
 	}
 	if h.Aggregated != nil {
 		// List aggregated APIs without a content hash, because their documents may change at any time.
@@ -272,19 +270,19 @@ func (h *Handler) serveV3(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if requestedHash := r.URL.Query().Get("hash"); requestedHash != "" {
-		if requestedHash != want {
-			http.Redirect(w, r, hashedURL(gv, want), http.StatusMovedPermanently)
+		if requestedHash != want.hash {
+			http.Redirect(w, r, hashedURL(gv, want.hash), http.StatusMovedPermanently)
 			return
 		}
 		w.Header().Set("Cache-Control", "public, immutable")
 		w.Header().Set("Expires", time.Now().AddDate(1, 0, 0).Format(time.RFC1123))
 	}
-	body, err := prebuilt.ReadFile("prebuilt/v3/" + strings.ReplaceAll(gv, "/", "__") + "." + e.ending + ".gz")
+	body, err := h.read(gv, want.source, e.ending)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	w.Header().Set("Etag", strconv.Quote(want))
+	w.Header().Set("Etag", strconv.Quote(want.hash))
 	serve(w, r, e, body)
 }
 
@@ -305,24 +303,6 @@ func serve(w http.ResponseWriter, r *http.Request, e *encoding, file []byte) {
 		return
 	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
-}
-
-// hashes returns the hashes of the prebuilt v3 documents by group version.
-func hashes() (map[string]string, error) {
-	files, err := fs.Glob(prebuilt, "prebuilt/v3/*.json.gz")
-	if err != nil {
-		return nil, err
-	}
-	out := make(map[string]string, len(files))
-	for _, f := range files {
-		body, err := prebuilt.ReadFile(f)
-		if err != nil {
-			return nil, err
-		}
-		gv := strings.ReplaceAll(strings.TrimSuffix(path.Base(f), ".json.gz"), "__", "/")
-		out[gv] = hash(body)
-	}
-	return out, nil
 }
 
 func hash(b []byte) string { return fmt.Sprintf("%X", sha512.Sum512(b)) }

@@ -59,6 +59,11 @@ func NewScheme(groups []Group, resources []resource.Resource, conversions ...Con
 	}
 	for _, r := range resources {
 		s.addResource(r)
+		for _, r.GroupVersion = range r.Aliases {
+			metav1.AddToGroupVersion(s.Scheme, r.GroupVersion)
+			s.AddKnownTypes(r.GroupVersion, r.New(), r.NewList())
+			s.addResource(r)
+		}
 	}
 	s.Codecs = serializer.NewCodecFactory(s.Scheme,
 		serializer.WithStreamingCollectionEncodingToJSON(), serializer.WithStreamingCollectionEncodingToProtobuf())

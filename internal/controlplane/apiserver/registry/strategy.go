@@ -222,7 +222,11 @@ func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 		}
 		set.Insert(fieldpath.MakePathOrDie(elements...))
 	}
-	return map[fieldpath.APIVersion]*fieldpath.Set{fieldpath.APIVersion(s.r.GroupVersion.String()): set}
+	byVersion := map[fieldpath.APIVersion]*fieldpath.Set{fieldpath.APIVersion(s.r.GroupVersion.String()): set}
+	for _, alias := range s.r.Aliases {
+		byVersion[fieldpath.APIVersion(alias.String())] = set
+	}
+	return byVersion
 }
 
 // DefaultGarbageCollectionPolicy returns the policy for the dependents of an object deleted without a propagation

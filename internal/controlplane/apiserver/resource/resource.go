@@ -24,6 +24,8 @@ type Resource struct {
 	ShortNames   []string
 	Categories   []string // for example "all"
 	Namespaced   bool
+	// Aliases are further versions that serve the resource with the same schema.
+	Aliases []schema.GroupVersion
 
 	New     func() runtime.Object
 	NewList func() runtime.Object

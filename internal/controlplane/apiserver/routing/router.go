@@ -23,6 +23,12 @@ import (
 // Router is a restful.RouteSelector that creates routes on first use. Add API versions with Install. The zero value is
 // ready for use.
 type Router struct {
+	// Hides selects the resources and subresources that discovery omits. Only the requests for which SeesHidden returns
+	// true reach them. Both may be nil.
+	Hides      func(gv schema.GroupVersion, name string) bool
+	SeesHidden func(*http.Request) bool
+
+	hidden    map[endpoint]bool
 	versions  map[string]*endpoints.APIGroupVersion // keyed by web service root path
 	endpoints map[endpoint]func() (*selector, error)
 }
@@ -39,6 +45,7 @@ type endpoint struct {
 // use r as its router. Install must not be called while requests are being served.
 func (r *Router) Install(container *restful.Container, v *endpoints.APIGroupVersion) ([]apidiscoveryv2.APIResourceDiscovery, error) {
 	if r.versions == nil {
+		r.hidden = map[endpoint]bool{}
 		r.versions, r.endpoints = map[string]*endpoints.APIGroupVersion{}, map[endpoint]func() (*selector, error){}
 	}
 	var resources []metav1.APIResource
@@ -47,14 +54,20 @@ func (r *Router) Install(container *restful.Container, v *endpoints.APIGroupVers
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		resources = append(resources, described)
 		resource, subresource, _ := strings.Cut(name, "/")
 		e := endpoint{v.GroupVersion.WithResource(resource), subresource}
+		if r.Hides != nil && r.Hides(v.GroupVersion, name) {
+			r.hidden[e] = true
+		} else {
+			resources = append(resources, described)
+		}
 		v.EquivalentResourceRegistry.RegisterKindFor(e.GroupVersionResource, subresource, kind)
 		r.endpoints[e] = sync.OnceValues(func() (*selector, error) { return makeRoutes(*v, e) })
 	}
 	service := new(restful.WebService).Path(path.Join(v.Root, v.GroupVersion.Group, v.GroupVersion.Version))
-	discovery.NewAPIVersionHandler(v.Serializer, v.GroupVersion, discovery.APIResourceListerFunc(func() []metav1.APIResource { return resources })).AddToWebService(service)
+	if len(resources) > 0 {
+		discovery.NewAPIVersionHandler(v.Serializer, v.GroupVersion, discovery.APIResourceListerFunc(func() []metav1.APIResource { return resources })).AddToWebService(service)
+	}
 	container.Add(service)
 	r.versions[service.RootPath()] = v
 	return endpoints.ConvertGroupVersionIntoToDiscovery(resources)
@@ -62,8 +75,9 @@ func (r *Router) Install(container *restful.Container, v *endpoints.APIGroupVers
 
 // SelectRoute returns the route for a request, creating the endpoint's routes on first use.
 func (r *Router) SelectRoute(services []*restful.WebService, req *http.Request) (*restful.WebService, *restful.Route, error) {
-	routes := r.endpoints[endpointOf(req)]
-	if routes == nil {
+	e := endpointOf(req)
+	routes := r.endpoints[e]
+	if routes == nil || r.hidden[e] && !r.SeesHidden(req) {
 		return restful.CurlyRouter{}.SelectRoute(services, req)
 	}
 	s, err := routes()

@@ -82,7 +82,7 @@ func (c *controller) specChanged(old, current any) []string {
 	if !ok {
 		now = old.(*v2.HorizontalPodAutoscaler)
 		c.latest.Forget(now.UID)
-	} else if before, had := old.(*v2.HorizontalPodAutoscaler); had && before.UID == now.UID && before.Generation == now.Generation {
+	} else if before, had := old.(*v2.HorizontalPodAutoscaler); had && before.UID == now.UID && equality.Semantic.DeepEqual(before.Spec, now.Spec) {
 		return nil
 	}
 	return []string{reconcile.KeyOf(now)}

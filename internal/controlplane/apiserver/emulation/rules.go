@@ -1,0 +1,157 @@
+package emulation
+
+import (
+	"context"
+	"slices"
+
+	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	resourcev1 "k8s.io/api/resource/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/validation"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/core/podspec"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+)
+
+// rule undoes a change of upstream's in the resources that it concerns, and leaves others alone.
+type rule func(*resource.Resource)
+
+const hostBits = "bits set beyond the prefix length"
+
+// rules has a rule for each row of that kind in the table, and testdata/rules.yaml has a request that shows it.
+var rules = map[string]rule{
+	"allocation-tolerations-validated":   accepting[*resourcev1.ResourceClaim](`^status\..*\.tolerations`, ""),
+	"autoscaler-generation":              withoutAutoscalerGeneration,
+	"autoscaler-scales-to-zero":          rejecting(checkMinReplicas),
+	"cidr-host-bits-rejected":            both(accepting[*networkingv1.NetworkPolicy]("", hostBits), accepting[*v1.Service]("", hostBits)),
+	"claim-unused-condition":             withoutUnusedCondition,
+	"container-restart-rules":            droppingFromPodSpecs(dropRestartRules),
+	"csinode-allocatable-mutable":        rejectingUpdate("", checkAllocatable),
+	"external-ips-deprecated":            notWarning[*v1.Service]("spec.externalIPs is deprecated"),
+	"image-volumes":                      droppingFromPodSpecs(dropImageVolumes),
+	"init-resize-restart-rejected":       forPodSpecs(accepting[runtime.Object]("resizePolicy", "for non-sidecar initContainers")),
+	"job-resources-mutable":              rejectingUpdate("", checkJobResources),
+	"job-scheduling-mutable-after-start": rejectingUpdate("", checkStartedJob),
+	"nomination-of-bound-pod-rejected":   accepting[*v1.Pod]("nominatedNodeName", "already bound"),
+	"pod-limits-from-containers":         withOlderPodResourceDefaults,
+	"prefer-close-deprecated":            notWarning[*v1.Service](`"PreferClose" is deprecated`),
+	"resize-init-containers":             rejectingUpdate("resize", checkInitResize),
+	"resize-pod-resources":               both(ignoringPodResize, rejectingUpdate("resize", checkPodResize)),
+	"resize-with-claims":                 rejectingUpdate("resize", checkResizeWithClaims),
+	"restart-all-containers":             forPodSpecs(rejecting(checkRestartActions)),
+	"service-name-starts-with-digit":     both(rejecting(checkServiceName), rejecting(checkBackendNames)),
+	"slices-selected-by-pool":            withoutPoolSelector,
+	"static-suffix-reserved":             withoutReservedSuffix,
+	"status-uid-32-bits":                 rejecting(checkReportedUIDs),
+	"template-image-reference-required":  forPodSpecs(withOptionalImageReference),
+}
+
+func withoutAutoscalerGeneration(r *resource.Resource) {
+	if r.Kind == "HorizontalPodAutoscaler" {
+		r.Generation = false
+	}
+}
+
+func checkMinReplicas(a *autoscalingv2.HorizontalPodAutoscaler) field.ErrorList {
+	if meta.Deref(a.Spec.MinReplicas, 1) != 0 {
+		return nil
+	}
+	return field.ErrorList{field.Invalid(field.NewPath("spec", "minReplicas"), 0, "must be greater than or equal to 1")}
+}
+
+// withoutUnusedCondition drops a condition that only later controllers set. Clients may set any condition.
+func withoutUnusedCondition(r *resource.Resource) {
+	isUnused := func(c v1.PersistentVolumeClaimCondition) bool { return c.Type == v1.PersistentVolumeClaimUnused }
+	aroundPrepare(r, func(ctx context.Context, w write[*v1.PersistentVolumeClaim], latest func()) {
+		if latest(); w.subresource == "status" && isFromComponent(ctx) {
+			w.obj.Status.Conditions = slices.DeleteFunc(w.obj.Status.Conditions, isUnused)
+			skipEmptyUpdate(w.obj, w.old)
+		}
+	})
+}
+
+func checkAllocatable(n, old *storagev1.CSINode) (errs field.ErrorList) {
+	for _, before := range old.Spec.Drivers {
+		for _, driver := range n.Spec.Drivers {
+			if driver.Name == before.Name {
+				errs = append(errs, meta.Unchanged(field.NewPath("spec", "drivers"), driver, before)...)
+			}
+		}
+	}
+	return errs
+}
+
+// splitResources returns a job's template without its containers' resources, and those.
+func splitResources(j *batchv1.Job) (rest *v1.PodTemplateSpec, resources []v1.ResourceRequirements) {
+	rest = j.Spec.Template.DeepCopy()
+	for c := range podspec.All(&rest.Spec) {
+		resources, c.Resources = append(resources, c.Resources), v1.ResourceRequirements{}
+	}
+	return rest, resources
+}
+
+func checkJobResources(j, old *batchv1.Job) field.ErrorList {
+	_, now := splitResources(j)
+	_, before := splitResources(old)
+	return meta.Unchanged(field.NewPath("spec", "template"), now, before)
+}
+
+func checkStartedJob(j, old *batchv1.Job) field.ErrorList {
+	if old.Status.StartTime == nil {
+		return nil
+	}
+	now, _ := splitResources(j)
+	before, _ := splitResources(old)
+	return meta.Unchanged(field.NewPath("spec", "template"), now, before)
+}
+
+// checkStartsWithLetter rejects the Service names that only the latest validation accepts.
+func checkStartsWithLetter(path *field.Path, name string) field.ErrorList {
+	if len(validation.NameIsDNSLabel(name, false)) > 0 {
+		return nil
+	}
+	return meta.Invalid(path, name, validation.NameIsDNS1035Label(name, false))
+}
+
+func checkServiceName(s *v1.Service) field.ErrorList {
+	return checkStartsWithLetter(field.NewPath("metadata", "name"), s.Name)
+}
+
+func checkBackendNames(in *networkingv1.Ingress) (errs field.ErrorList) {
+	check := func(path *field.Path, b *networkingv1.IngressBackend) {
+		if b != nil && b.Service != nil {
+			errs = append(errs, checkStartsWithLetter(path.Child("service", "name"), b.Service.Name)...)
+		}
+	}
+	check(field.NewPath("spec", "defaultBackend"), in.Spec.DefaultBackend)
+	for i, r := range in.Spec.Rules {
+		for j, p := range meta.Deref(r.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths {
+			check(field.NewPath("spec", "rules").Index(i).Child("http", "paths").Index(j).Child("backend"), &p.Backend)
+		}
+	}
+	return errs
+}
+
+func withoutPoolSelector(r *resource.Resource) {
+	if latest := r.Fields; is[*resourcev1.ResourceSlice](r) {
+		r.Fields = func(obj runtime.Object) fields.Set {
+			set := latest(obj)
+			delete(set, resourcev1.ResourceSliceSelectorPoolName)
+			return set
+		}
+	}
+}
+
+func withoutReservedSuffix(r *resource.Resource) {
+	if r.GroupVersion == admissionregistrationv1.SchemeGroupVersion {
+		r.CheckName = nil
+	}
+}
