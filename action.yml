@@ -4,6 +4,8 @@ branding: {icon: anchor, color: blue}
 inputs:
   version:
     description: The release to install, such as v0.1.0, or "latest". The default is the action's own tag if that is a release, and otherwise the latest release.
+  kubernetes-version:
+    description: The Kubernetes version whose API the cluster serves, such as "1.34". The default is the latest one.
   args:
     description: Flags for `proa up`, separated by whitespace.
   base-url:
@@ -21,5 +23,6 @@ runs:
       env:
         ACTION_REF: ${{ github.action_ref }}
         INPUT_VERSION: ${{ inputs.version }}
+        INPUT_KUBERNETES_VERSION: ${{ inputs.kubernetes-version }}
         INPUT_ARGS: ${{ inputs.args }}
         INPUT_BASE_URL: ${{ inputs.base-url }}

@@ -15,6 +15,7 @@ fi
 sudo=()
 [ "$(id -u)" = 0 ] || sudo=(sudo "--preserve-env=PROA_TRUSTED_UIDS,HTTP_PROXY,HTTPS_PROXY,NO_PROXY,http_proxy,https_proxy,no_proxy")
 read -r -d '' -a args <<<"${INPUT_ARGS:-}" || true # without a NUL, read reports the end of its input
+[ -z "${INPUT_KUBERNETES_VERSION:-}" ] || args+=("--kubernetes-version=$INPUT_KUBERNETES_VERSION")
 kubeconfig=$RUNNER_TEMP/proa.kubeconfig
 # Not --ephemeral, which would end the cluster with this step's shell.
 "${sudo[@]}" "$(command -v proa)" up --kubeconfig "$kubeconfig" "${args[@]}"

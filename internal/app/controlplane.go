@@ -10,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
@@ -48,10 +49,15 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 	if err != nil {
 		return err
 	}
-	if err := s.openServers(ctx, components, encryption); err != nil {
+	served, err := s.selectAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.openServers(ctx, components, encryption, served.selection); err != nil {
 		return err
 	}
 	c := apiserver.Config{
+		API:                  served.API,
 		Etcd:                 s.controlPlane.etcd.get().Client(),
 		Listener:             listener,
 		AdvertiseAddress:     s.cluster.AdvertisedAddr(),
@@ -82,6 +88,9 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 	if err == nil {
 		err = s.startRegistry(ctx, components)
 	}
+	if err == nil {
+		err = s.recordAPI(ctx, served)
+	}
 	if err != nil {
 		listener.Close()
 		return err
@@ -111,8 +120,8 @@ func (s *system) auditConfig() apiserver.Audit {
 }
 
 // openServers adds this server to the list of servers in etcd, and keeps the entry up to date until ctx is cancelled.
-func (s *system) openServers(ctx context.Context, components *errgroup.Group, encryptionFile string) (err error) {
-	own := servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr()}
+func (s *system) openServers(ctx context.Context, components *errgroup.Group, encryptionFile string, api kubeversion.Selection) (err error) {
+	own := servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr(), Kubernetes: api}
 	if own.Encryption, err = servers.EncryptionDigest(encryptionFile); err != nil {
 		return fmt.Errorf("encryption configuration: %w", err)
 	}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -95,7 +96,7 @@ func (s *system) addServerHealth(st *control.Status, reader advice.Reader) {
 	if !st.Ready || len(st.Servers) < 2 {
 		return
 	}
-	if err := s.controlPlane.servers.get().CheckEncryption(); err != nil {
+	if err := cmp.Or(s.controlPlane.servers.get().CheckEncryption(), s.controlPlane.servers.get().CheckKubernetes()); err != nil {
 		st.Problem = err.Error()
 	}
 	if s.cluster.Etcd == nil {

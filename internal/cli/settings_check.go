@@ -149,6 +149,7 @@ func checkControlPlane(ctx context.Context, c config.Config) error {
 	}
 	return errors.Join(
 		err,
+		c.CheckKubernetes(),
 		apiserver.CheckEncryptionFile(ctx, encryption),
 		apiserver.CheckAuthenticationFile(config.FileOrDefault(c.Authentication, c.Layout.Authentication())),
 		apiserver.Audit{PolicyFile: config.FileOrDefault(c.Audit.PolicyFile, c.Layout.AuditPolicy()), LogFile: c.Audit.LogFile, WebhookFile: c.Audit.WebhookFile}.Check(),

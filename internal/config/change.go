@@ -6,7 +6,7 @@ import (
 
 // Recorded returns the settings that cluster.json stores, except for those that have their defaults.
 func (c Cluster) Recorded() settings.Values {
-	s := settings.Settings{APIPort: c.APIPort, Isolated: c.Isolated, Node: Node{Name: c.Node}, CRISocket: c.Runtime, CNI: c.CNI, Network: c.Network.flags()}
+	s := settings.Settings{APIPort: c.APIPort, Isolated: c.Isolated, Node: Node{Name: c.Node}, CRISocket: c.Runtime, CNI: c.CNI, Network: c.Network.flags(), Kubernetes: c.Kubernetes}
 	if c.Etcd != nil {
 		s.Etcd = *c.Etcd
 	}
@@ -40,6 +40,7 @@ func (c *Cluster) RevertFlags(failed Config, before Cluster) {
 	if failed.Network != (NetworkFlags{}) {
 		c.Network = before.Network
 	}
+	c.KubernetesFlags = before.KubernetesFlags // so that the previous flags start a cluster whose version was raised
 	if failed.APIPort != 0 && before.APIPort != 0 {
 		c.APIPort = before.APIPort
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/network/podnet"
@@ -50,6 +51,10 @@ type Cluster struct {
 	EtcdPort int `json:"etcdPort,omitempty"`
 	// Isolated is the setting of --isolated.
 	Isolated bool `json:"isolated,omitempty"`
+	// Kubernetes is a server's copy of the version and gates that etcd holds, for commands that run without etcd.
+	// KubernetesFlags has the flags for them that its last start was given.
+	Kubernetes      kubeversion.Selection `json:"kubernetes,omitzero"`
+	KubernetesFlags kubeversion.Selection `json:"kubernetesFlags,omitzero"`
 	// Template is the data directory or backup that this cluster was copied from, if any. It need not exist any more.
 	Template string `json:"template,omitempty"`
 }

@@ -1,6 +1,10 @@
 package config
 
-import "net/netip"
+import (
+	"net/netip"
+
+	"github.com/proa-project/proa/internal/config/kubeversion"
+)
 
 // EtcdServer has the flags of etcd that envtest sets.
 type EtcdServer struct {
@@ -11,6 +15,7 @@ type EtcdServer struct {
 
 // APIServer has the flags of kube-apiserver that envtest sets.
 type APIServer struct {
+	Kubernetes           kubeversion.Selection
 	BindAddress          string
 	SecurePort           int
 	CertDir              string // contains apiserver.crt and apiserver.key

@@ -101,6 +101,9 @@ func createCluster(path string, want Config, network Network, others []podnet.Ra
 		return Cluster{}, err
 	}
 	c := Cluster{Mark: layout.CurrentMark(), Node: node, APIPort: cmp.Or(want.APIPort, DefaultAPIPort), Ranges: ranges, Network: network, Isolated: want.Isolated}
+	if c.Kubernetes, err = c.Kubernetes.With(want.Kubernetes); err != nil {
+		return Cluster{}, err
+	}
 	if len(want.Etcd.Endpoints) > 0 {
 		c.Etcd = &want.Etcd
 	}

@@ -47,6 +47,26 @@ func Controllers(selection ...string) Option {
 	return func(o *options) { o.args = append(o.args, "--controllers="+strings.Join(selection, ",")) }
 }
 
+// KubernetesVersion serves the API of an older Kubernetes version, such as "1.34". An empty version selects the default,
+// so that it can come from an environment variable.
+func KubernetesVersion(version string) Option {
+	return func(o *options) {
+		if version != "" {
+			o.args = append(o.args, "--kubernetes-version="+version)
+		}
+	}
+}
+
+// FeatureGates turns on features that are off in the Kubernetes version: FeatureGates("ImageVolume=true").
+func FeatureGates(gates ...string) Option {
+	return func(o *options) { o.args = append(o.args, "--feature-gates="+strings.Join(gates, ",")) }
+}
+
+// RuntimeConfig turns on beta APIs: RuntimeConfig("admissionregistration.k8s.io/v1beta1=true").
+func RuntimeConfig(apis ...string) Option {
+	return func(o *options) { o.args = append(o.args, "--runtime-config="+strings.Join(apis, ",")) }
+}
+
 // From starts the cluster as a copy of another cluster, including its objects, volumes and images. template is the name
 // or data directory of that cluster, which may be running or stopped and is never modified. template may also be a
 // backup file, in which case no images are copied.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
@@ -34,6 +35,7 @@ type Settings struct {
 	Images     []string // normalized image names, and absolute paths of archives
 	Registries Registries
 
+	Kubernetes       kubeversion.Selection
 	Addons           []string
 	Registry         Registry
 	Controllers      []string // if nil, all controllers run, unless APIOnly is set

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
@@ -203,6 +204,15 @@ func runtimeSettings(s *Settings) []Setting {
 
 func controlPlaneSettings(s *Settings) []Setting {
 	return []Setting{{
+		Name: "kubernetes-version", value: one(&s.Kubernetes.Version, minorVersion), Storage: Recorded, Change: Change{Note: "can be raised, but not lowered"},
+		Help: "Kubernetes version whose API is served, from " + kubeversion.Oldest.String() + " to " + kubeversion.Latest.String() + " (default: the cluster's, or the latest)",
+	}, {
+		Name: "feature-gates", value: pairs(&s.Kubernetes.FeatureGates, text), Storage: Recorded, Reset: kubeversion.None,
+		Help: `features to turn on that are off in the Kubernetes version, such as ImageVolume=true, or "none" (default: the cluster's)`,
+	}, {
+		Name: "runtime-config", value: pairs(&s.Kubernetes.RuntimeConfig, text), Storage: Recorded, Reset: kubeversion.None,
+		Help: `beta APIs to turn on, such as admissionregistration.k8s.io/v1beta1=true, or "none" (default: the cluster's)`,
+	}, {
 		Name: "addons", value: distinct(&s.Addons, word), Storage: Recorded, Reset: "none",
 		Help: `built-in addons: "ingress" for Traefik with the Gateway API, or "none" to remove it (default: those installed)`,
 	}, {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/distribution/reference"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
@@ -84,6 +85,12 @@ var (
 		},
 	}
 )
+
+// minorVersion rejects "", so that an unset variable in a test matrix does not silently select the latest version.
+var minorVersion = typeOf[string]{syntax: syntax{name: "version", schema: `{"type": ["string", "number"]}`}, parse: func(text string) (string, error) {
+	minor, err := kubeversion.ParseMinor(text)
+	return minor.String(), err
+}}
 
 func integer(least, most int) typeOf[int] {
 	return typeOf[int]{

@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/emulation"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/sys/logging"
 	"github.com/proa-project/proa/internal/sys/trust"
@@ -54,6 +55,12 @@ func RunAPIServer(ctx context.Context, c config.APIServer) error {
 	}
 	config, err := apiServerConfig(c)
 	if err != nil {
+		return err
+	}
+	if config.API, err = c.Kubernetes.Resolve(); err != nil {
+		return err
+	}
+	if err := emulation.ConfigureLibraries(config.API); err != nil {
 		return err
 	}
 	store, err := etcd.Start(ctx, etcd.Config{Endpoints: c.EtcdServers})

@@ -18,6 +18,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/proa-project/proa/internal/config/kubeversion"
 )
 
 const (
@@ -36,6 +38,8 @@ type Server struct {
 	Address netip.Addr `json:"address"` // node address at which pods reach the server
 	// Encryption identifies the encryption configuration, see EncryptionDigest. Older releases leave it empty.
 	Encryption string `json:"encryption,omitempty"`
+	// Kubernetes is the API that the server serves. Older releases leave it empty.
+	Kubernetes kubeversion.Selection `json:"kubernetes,omitzero"`
 }
 
 // Registry has the entries of all servers.
