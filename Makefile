@@ -13,6 +13,11 @@ export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TA
 up down: export PROA_IMAGE_CACHE := $(PROA_IMAGE_CACHE)
 export PROA_IMAGE_CACHE := off
 
+# For these two targets, VERSION=1.34 selects a Kubernetes version instead of proa's own.
+ifneq ($(and $(filter compare conformance,$(MAKECMDGOALS)),$(filter 1.% v1.3%,$(VERSION))),)
+EMULATE := -kubernetes-version $(VERSION:v%=%) $(if $(UPSTREAM),-upstream $(abspath $(UPSTREAM)))
+override VERSION := $(shell hack/version.sh)
+endif
 VERSION   ?= $(shell hack/version.sh)
 # The built-in kubectl takes its version from the linker, too.
 KUBECTL   := $(shell sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/config/version/version.go)
@@ -74,7 +79,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test why-test torture soak critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods compare-controllers compare-lists
+SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test why-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-lists
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -154,10 +159,10 @@ registry-conformance: setup build ## run the OCI distribution conformance suite 
 
 # FOCUS and SKIP are regular expressions; KEEP=1 leaves the cluster to the next run,
 # RERUN=1 runs only what has not passed, ANY=1 chooses among all of the suite's tests.
-conformance: setup build ## run upstream's conformance suite; FOCUS=… SKIP=… PARALLEL=n NODES=n DUAL=1 KEEP=1 RERUN=1 ANY=1 LIST=1
+conformance: setup build ## run upstream's conformance suite; VERSION=1.34 FOCUS=… SKIP=… PARALLEL=n NODES=n DUAL=1 KEEP=1 RERUN=1 ANY=1 LIST=1
 	@hack/setup.sh test bzip2
 	go -C test/conformance build -o $(CURDIR)/bin/conformance .
-	@bin/conformance -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' $(if $(PARALLEL),-parallel $(PARALLEL)) $(if $(NODES),-nodes $(NODES)) $(if $(LIMIT),-limit $(LIMIT)) \
+	@bin/conformance -root $(CURDIR) $(EMULATE) -focus '$(value FOCUS)' -skip '$(value SKIP)' $(if $(PARALLEL),-parallel $(PARALLEL)) $(if $(NODES),-nodes $(NODES)) $(if $(LIMIT),-limit $(LIMIT)) \
 		$(if $(DUAL),-dual) $(if $(KEEP),-keep) $(if $(RERUN),-rerun) $(if $(ANY),-any) $(if $(LIST),-list) $(if $(DRIVERS),-drivers $(DRIVERS))
 
 # FOCUS, SKIP, RERUN and LIST are as above. test/conformance/node-exclusions.txt lists the specs that do not run.
@@ -168,9 +173,15 @@ node-conformance: setup build ## run upstream's node suite (e2e_node) against a 
 	@bin/conformance -node -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' -parallel $(or $(PARALLEL),8) -hosts $(or $(HOSTS),6) -limit $(or $(LIMIT),45m) \
 		$(if $(RERUN),-rerun) $(if $(LIST),-list)
 
-# KINDS is a regular expression over names like apps/v1/Deployment.
-compare: setup build ## send the same requests to the official API server and to proa's, and fail where responses differ; KINDS=… RERUN=1
-	go -C test/conformance run ./compare -root $(CURDIR) -kinds '$(value KINDS)' $(if $(RERUN),-rerun)
+# KINDS is a regular expression over names like apps/v1/Deployment. GATES and APIS are --feature-gates and
+# --runtime-config. With VERSION, UPSTREAM is a directory with that version's kube-apiserver and kubectl, if you have one.
+compare: setup build ## send the same requests to the official API server and to proa's, and fail where responses differ; VERSION=1.34 KINDS=… RERUN=1 FRESH=1
+	go -C test/conformance run ./compare -root $(CURDIR) $(EMULATE) -kinds '$(value KINDS)' $(if $(RERUN),-rerun) $(if $(FRESH),-fresh) \
+		$(if $(GATES),-feature-gates $(GATES)) $(if $(APIS),-runtime-config $(APIS))
+
+.PHONY: compare-older
+compare-older:
+	for version in 1.34 1.35 1.36; do $(MAKE) compare VERSION=$$version || failed=1; done; exit $${failed:-0}
 
 # FOCUS is a regular expression over the pods' names; SEED chooses the random pods. Upstream's
 # side is recorded once for each pod; FRESH=1 records it again. KEEP=1 keeps both sides' logs.

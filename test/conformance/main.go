@@ -45,6 +45,8 @@ type config struct {
 	root      string // directory of proa's source
 	state     string // directory of the cluster and of the runs
 	cache     string
+	minor     string // of an older suite
+	given     string
 	drivers   string
 	parallel  int
 	nodes     int
@@ -80,6 +82,8 @@ func parse(args []string) (config, error) {
 	f.StringVar(&c.root, "root", filepath.Join("..", ".."), "proa source directory, containing bin/proa")
 	f.StringVar(&c.state, "state", "", "directory for cluster data and results (default .cache/conformance under -root)")
 	f.StringVar(&c.cache, "cache", filepath.Join(cache, "proa", "conformance"), "cache directory for the test binary and images, which are built once per version")
+	f.StringVar(&c.minor, "kubernetes-version", "", "run the suite of this version, such as 1.34, against a cluster that emulates it")
+	f.StringVar(&c.given, "upstream", "", "directory with an older version's kubectl, which is otherwise built")
 	f.StringVar(&c.drivers, "drivers", "", "directory containing hostpathplugin and its sidecars (csi-provisioner, csi-attacher, ...), for the CSI driver tests")
 	if err := f.Parse(args); err != nil {
 		return c, err
@@ -96,14 +100,14 @@ func parse(args []string) (config, error) {
 	if c.nodes != 1 && c.nodes != 2 {
 		return c, fmt.Errorf("-nodes %d: want 1 or 2", c.nodes)
 	}
-	if c.node && (c.selection.Any || c.keep || c.dual) {
-		return c, errors.New("-any, -keep and -dual do not apply to -node")
+	if c.node && (c.selection.Any || c.keep || c.dual || c.minor != "") {
+		return c, errors.New("-any, -keep, -dual and -kubernetes-version do not apply to -node")
 	}
 	if c.root, err = filepath.Abs(c.root); err != nil {
 		return c, err
 	}
 	if c.state == "" {
-		c.state = filepath.Join(c.root, ".cache", "conformance")
+		c.state = filepath.Join(c.root, ".cache", "conformance"+c.minor)
 		if c.node {
 			c.state = filepath.Join(c.root, ".cache", "node-conformance")
 		}

@@ -29,7 +29,7 @@ func (c config) run(ctx context.Context) error {
 	}
 	var made assets.Assets
 	err := c.transfer.Obtain(ctx, &made, func() (err error) {
-		made, err = assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
+		made, err = assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Minor: c.minor, Given: c.given, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
 		if err == nil && !c.list {
 			_, err = selectSpecs(ctx, made) // caches the list of specs among the programs
 		}
@@ -101,7 +101,7 @@ func (c config) runDir() string {
 
 // judge runs specs of the e2e suite against a cluster.
 func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spec, results *record.Run) (err error) {
-	proa := cluster.Cluster{Binary: filepath.Join(c.root, "bin", "proa"), Data: filepath.Join(c.state, "cluster"), Two: c.nodes == 2, Dual: c.dual, Log: os.Stderr}
+	proa := cluster.Cluster{Binary: filepath.Join(c.root, "bin", "proa"), Data: filepath.Join(c.state, "cluster"), Two: c.nodes == 2, Dual: c.dual, Minor: c.minor, Log: os.Stderr}
 	version, err := proa.Version(ctx)
 	if err != nil {
 		return err
@@ -160,7 +160,7 @@ func (c config) publish(r report.Report, results *record.Run) error {
 	if err := results.Done(); err != nil {
 		return err
 	}
-	if c.selection == (suite.Selection{}) && !c.node {
+	if c.selection == (suite.Selection{}) && !c.node && c.minor == "" {
 		if err := r.Insert(filepath.Join(c.root, "docs", "reference", "conformance.md")); err != nil {
 			return err
 		}

@@ -57,10 +57,14 @@ type accessRequest struct {
 }
 
 // compareAccess returns an error if proa allows what the official server denies, or if an exception is no longer needed.
-func compareAccess(ctx context.Context, servers pair, out io.Writer) error {
+func compareAccess(ctx context.Context, servers pair, known knownDifferences, out io.Writer) error {
 	var s scenario
 	if err := yaml.UnmarshalStrict(accessYAML, &s); err != nil {
 		return fmt.Errorf("access.yaml: %w", err)
+	}
+	if servers.older {
+		absent := func(r accessRequest) bool { return !servers.official.serves(ctx, r) }
+		s.Objects, s.Requests = slices.DeleteFunc(s.Objects, absent), slices.DeleteFunc(s.Requests, absent)
 	}
 	official, err := prepare(ctx, servers.official, s)
 	if err != nil {
@@ -70,7 +74,7 @@ func compareAccess(ctx context.Context, servers pair, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	lenient, problems, err := compareRequests(ctx, official, own, s.Requests)
+	lenient, problems, err := compareRequests(ctx, official, own, s.Requests, servers.older)
 	if err != nil {
 		return err
 	}
@@ -83,6 +87,7 @@ func compareAccess(ctx context.Context, servers pair, out io.Writer) error {
 		return err
 	}
 	problems = slices.Concat(problems, missing, unexplained(slices.Concat(lenient, reviewed, granted), s.Exceptions))
+	problems = slices.DeleteFunc(problems, known.has)
 	fmt.Fprintf(out, "identities: %d requests, %d access reviews, %d problems\n", len(s.Requests), reviews, len(problems))
 	if len(problems) > 0 {
 		return fmt.Errorf("access differs:\n%s", strings.Join(problems, "\n"))
@@ -106,7 +111,20 @@ func unexplained(lenient []string, exceptions []exception) (problems []string) {
 	return problems
 }
 
-func compareRequests(ctx context.Context, official, own *stage, requests []accessRequest) (lenient, problems []string, _ error) {
+var groupResource = regexp.MustCompile(`(/apis/[^/]+/[^/]+)(?:/namespaces/[^/]+)?(/[a-z]+)`)
+
+// serves reports whether the server has the resource of a request.
+func (s *server) serves(ctx context.Context, r accessRequest) bool {
+	parts := groupResource.FindStringSubmatch(r.Send)
+	if parts == nil {
+		return true
+	}
+	a, err := s.send(ctx, http.MethodGet, parts[1], nil)
+	return err != nil || strings.Contains(text(a.Body), `"`+parts[2][1:]+`"`)
+}
+
+// compareRequests sends requests to both servers. An older official server need not respond as they specify.
+func compareRequests(ctx context.Context, official, own *stage, requests []accessRequest, older bool) (lenient, problems []string, _ error) {
 	for _, r := range requests {
 		what := r.As + " " + r.Send
 		there, err := official.dryRun(ctx, r, r.isExpected)
@@ -118,7 +136,7 @@ func compareRequests(ctx context.Context, official, own *stage, requests []acces
 			return nil, nil, fmt.Errorf("%s: %w", what, err)
 		}
 		switch {
-		case !r.isExpected(there):
+		case !r.isExpected(there) && !older:
 			problems = append(problems, fmt.Sprintf("the official server responds to %s with %d %v, want %q", what, there.Code, message(there), r.Denied))
 		case isSuccess(here) && !isSuccess(there):
 			lenient = append(lenient, what+" ("+r.Denied+")")

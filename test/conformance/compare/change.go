@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
-
-	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // change is a copy of an object with one field changed.
@@ -104,9 +103,9 @@ func visit(value any, at path, yield func(path, any) bool) bool {
 }
 
 // edit returns a copy of object in which the value at p is what set returns for it, or absent if that returns false.
-// Objects and lists on the way are created.
+// Objects and lists on the way are created; all others are shared with object.
 func edit(object map[string]any, p path, set func(any) (any, bool)) map[string]any {
-	return editValue(runtime.DeepCopyJSONValue(object), p, set).(map[string]any)
+	return editValue(object, p, set).(map[string]any)
 }
 
 func editValue(value any, p path, set func(any) (any, bool)) any {
@@ -118,6 +117,7 @@ func editValue(value any, p path, set func(any) (any, bool)) any {
 	}
 	if i, ok := p[0].(int); ok {
 		list, _ := value.([]any)
+		list = slices.Clone(list)
 		if i >= len(list) {
 			list = append(list, nil)
 		}
@@ -129,7 +129,7 @@ func editValue(value any, p path, set func(any) (any, bool)) any {
 		return list
 	}
 	fields, _ := value.(map[string]any)
-	if fields == nil {
+	if fields = maps.Clone(fields); fields == nil {
 		fields = map[string]any{}
 	}
 	name := p[0].(string)

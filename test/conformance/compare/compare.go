@@ -32,7 +32,10 @@ const inFlight = 4
 type comparison struct {
 	servers pair
 	report  *report
-	only    map[string]bool // the requests to send; nil means all
+	agreed  *agreed
+	// latestSource is upstream's latest source if the servers are older. Its schemas are used, to send them newer fields.
+	latestSource string
+	only         map[string]bool // the requests to send; nil means all
 }
 
 // run sends the changes of all selected objects.
@@ -46,7 +49,7 @@ func (c comparison) run(ctx context.Context, selected *regexp.Regexp) error {
 			return fmt.Errorf("objects.yaml: %w", err)
 		}
 		kind := kindOf(object)
-		if !selected.MatchString(kind) {
+		if !selected.MatchString(kind) || !c.hasRequests(kind) {
 			continue
 		}
 		requests, different := c.report.requests, c.report.different
@@ -57,19 +60,34 @@ func (c comparison) run(ctx context.Context, selected *regexp.Regexp) error {
 	}
 }
 
+func (c comparison) hasRequests(kind string) bool {
+	for request := range c.only {
+		if strings.HasPrefix(request, kind+" ") {
+			return true
+		}
+	}
+	return c.only == nil
+}
+
 func kindOf(object map[string]any) string {
 	return object["apiVersion"].(string) + "/" + object["kind"].(string)
 }
 
 // compareKind creates changed objects, and then the object itself in order to update it and its subresources.
 func (c comparison) compareKind(ctx context.Context, object map[string]any) error {
-	k, err := find(ctx, c.servers.official, object["apiVersion"].(string), object["kind"].(string))
+	k, err := c.find(ctx, object["apiVersion"].(string), object["kind"].(string))
+	if errors.Is(err, errNotServed) && c.servers.older {
+		return nil // compareSurface checks that proa does not serve it either
+	}
 	if err != nil {
 		return err
 	}
+	kind := kindOf(object)
+	object["apiVersion"] = k.groupVersion
 	metadata, _ := object["metadata"].(map[string]any)
 	name, _ := metadata["name"].(string)
-	t := newTarget(c.servers, kindOf(object), k.path, name)
+	t := newTarget(c.servers, kind, k.path, name)
+	t.original = text(object)
 	if err := c.sendAll(ctx, t, http.MethodPost, "", changes(object, k.schemas, k.schema, covered)); err != nil || name == "" { // a review has no name
 		return err
 	}
@@ -103,12 +121,19 @@ func (c comparison) sendAll(ctx context.Context, t *target, method, subresource 
 			continue
 		}
 		g.Go(func() error {
-			official, officialErr := withPanicAsError(t.official.dryRun(ctx, method, subresource, change.Object))
 			own, ownErr := t.own.dryRun(ctx, method, subresource, change.Object)
+			key := agreementOf(request+t.original, change.Object, own)
+			if ownErr == nil && c.agreed.has(key) {
+				c.report.add(request, resp{}, resp{})
+				return nil
+			}
+			official, officialErr := withPanicAsError(t.official.dryRun(ctx, method, subresource, change.Object))
 			if err := errors.Join(officialErr, ownErr); err != nil {
 				return fmt.Errorf("%s: %w", request, err)
 			}
-			c.report.add(request, official, own)
+			if c.report.add(request, official, own) {
+				c.agreed.add(key)
+			}
 			return nil
 		})
 	}

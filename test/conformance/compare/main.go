@@ -2,6 +2,7 @@
 // responses differ. The requests create and update objects of every built-in kind in which one field has been changed,
 // thousands per kind, as dry runs. The command fails on any difference, except for those of wording that wording.txt
 // lists. Further requests are sent as other identities; it also fails if proa allows one that the official server denies.
+// For an older version, messages are not compared, except for warnings of unknown fields.
 //
 //	objects.yaml   the objects to begin with; subresources.yaml has requests to their subresources
 //	change.go      an object and the kind's published schema → changed objects
@@ -9,6 +10,10 @@
 //	response.go    two responses → what differs
 //	report.go      differences → text, grouped
 //	verdict.go     differences and wording.txt → pass or fail
+//	known.yaml     the accepted differences that are more than wording
+//	agreed.go      the responses that earlier runs have confirmed
+//	surface.go     discovery, OpenAPI and feature gates → what only one server has
+//	rules.go       the requests whose results depend on the version
 //	access.yaml    identities, their objects and requests, and the accepted differences
 //	access.go      those requests → what only proa allows
 //	matrix.go      access reviews of every verb on every resource → what only proa allows
@@ -16,7 +21,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	_ "embed"
 	"errors"
 	"flag"
 	"fmt"
@@ -24,6 +31,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/proa-project/proa/test/conformance/internal/assets"
@@ -38,54 +46,113 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, args []string) error {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return err
-	}
+// options are the command's flags.
+type options struct {
+	root, out    string
+	kinds        regexp.Regexp
+	rerun, fresh bool
+	assets       assets.Config
+	shared       []string // flags of both servers
+}
+
+func parse(args []string) (o options, _ error) {
 	f := flag.NewFlagSet("compare", flag.ContinueOnError)
-	root := f.String("root", filepath.Join("..", ".."), "proa source directory, containing bin/proa")
-	kinds := f.String("kinds", "", "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$; identities selects the access control comparison")
-	out := f.String("out", filepath.Join(".cache", "compare.txt"), "output file for the differences, relative to -root")
-	rerun := f.Bool("rerun", false, "send only the requests that failed the previous run")
-	if err := f.Parse(args); err != nil {
+	f.StringVar(&o.root, "root", filepath.Join("..", ".."), "proa source directory, containing bin/proa")
+	f.TextVar(&o.kinds, "kinds", regexp.MustCompile(""), "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$; discovery, rules and identities select those parts")
+	f.StringVar(&o.out, "out", "", "output file for the differences, relative to -root (default .cache/compareVERSION.txt)")
+	f.BoolVar(&o.rerun, "rerun", false, "send only the requests that failed the previous run")
+	f.BoolVar(&o.fresh, "fresh", false, "send the official server also the requests on which it agreed with proa before")
+	f.StringVar(&o.assets.Minor, "kubernetes-version", "", "version to compare, such as 1.34 (default: the latest)")
+	f.StringVar(&o.assets.Given, "upstream", "", "directory with that version's kube-apiserver, which is otherwise built")
+	for _, name := range []string{"feature-gates", "runtime-config"} {
+		f.Func(name, "passed to both servers", func(value string) error {
+			o.shared = append(o.shared, "--"+name+"="+value)
+			return nil
+		})
+	}
+	cache, err := os.UserCacheDir()
+	err = errors.Join(err, f.Parse(args))
+	o.out = filepath.Join(o.root, cmp.Or(o.out, filepath.Join(".cache", "compare"+o.assets.Minor+".txt")))
+	o.assets.Module, o.assets.Cache, o.assets.Log = filepath.Join(o.root, "test", "conformance"), filepath.Join(cache, "proa", "conformance"), os.Stdout
+	return o, err
+}
+
+func (o options) selects(part string) bool { return o.kinds.MatchString(part) && !o.rerun }
+
+// isComplete reports whether the run sends every request that wording.txt and known.yaml can refer to.
+func (o options) isComplete() bool { return o.kinds.String() == "" && !o.rerun && o.shared == nil }
+
+func run(ctx context.Context, args []string) error {
+	o, err := parse(args)
+	if err != nil {
 		return err
 	}
-	selected, err := regexp.Compile(*kinds)
-	if err != nil {
-		return fmt.Errorf("-kinds: %w", err)
-	}
-	programs, err := assets.MakeAPIServer(ctx, assets.Config{Module: filepath.Join(*root, "test", "conformance"), Cache: filepath.Join(cache, "proa", "conformance"), Log: os.Stdout})
+	debug.SetGCPercent(800)
+	programs, err := assets.MakeAPIServer(ctx, o.assets)
 	if err != nil {
 		return err
 	}
-	servers, stop, err := start(ctx, programs, filepath.Join(*root, "bin", "proa"))
+	known, err := knownIn(programs.Minor)
+	if err != nil {
+		return err
+	}
+	proa := filepath.Join(o.root, "bin", "proa")
+	servers, stop, err := start(ctx, programs, proa, o.shared)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	err = compareObjects(ctx, servers, selected, *root, filepath.Join(*root, *out), *rerun)
-	if selected.MatchString("identities") && !*rerun {
-		err = errors.Join(err, compareAccess(ctx, servers, os.Stdout))
+	if o.selects("discovery") {
+		err = errors.Join(compareSurface(ctx, servers, known), compareGates(ctx, servers.official, proa, ownFlags(programs, o.shared)))
+	}
+	err = errors.Join(err, compareObjects(ctx, servers, programs, known, o))
+	if o.selects("identities") {
+		err = errors.Join(err, compareAccess(ctx, servers, known, os.Stdout))
+	}
+	if o.isComplete() && ctx.Err() == nil {
+		err = errors.Join(err, known.checkAllSeen())
 	}
 	return err
 }
 
-func compareObjects(ctx context.Context, servers pair, selected *regexp.Regexp, root, out string, rerun bool) (err error) {
-	c, failed := comparison{servers: servers}, out+".failed"
-	if rerun {
+// These decide, along with the official binary and its flags, whether two responses agree.
+var (
+	//go:embed response.go
+	responseSource string
+	//go:embed server.go
+	serverSource string
+)
+
+func compareObjects(ctx context.Context, servers pair, programs assets.APIServer, known knownDifferences, o options) error {
+	binary, err := os.Stat(programs.Server)
+	if err != nil {
+		return err
+	}
+	c, failed := comparison{servers: servers, latestSource: programs.LatestSource}, o.out+".failed"
+	c.agreed = openAgreed(o.assets.Cache, fmt.Sprint(programs.Server, binary.ModTime().Unix(), o.shared, responseSource, serverSource))
+	if o.fresh {
+		clear(c.agreed.keys)
+	}
+	if o.rerun {
 		if c.only, err = readRequests(failed); err != nil {
 			return err
 		}
 	}
-	if c.report, err = newReport(out); err != nil {
+	if c.report, err = newReport(o.out); err != nil {
 		return err
 	}
-	err = errors.Join(c.run(ctx, selected), c.report.close()) // an interrupted run is judged as far as it got
-	if err == nil && c.report.requests == 0 && !selected.MatchString("identities") {
-		return fmt.Errorf("no kind matches %q", selected)
+	c.report.known, c.report.ignoreWording = known, servers.older
+	if err = c.run(ctx, &o.kinds); err == nil && o.kinds.MatchString("rules") {
+		err = c.compareRules(ctx, o.root)
 	}
-	fmt.Printf("%d of %d responses differ; see %s\n", c.report.different, c.report.requests, out)
-	complete := selected.String() == "" && !rerun && err == nil
-	return errors.Join(err, checkBaseline(c.report.results, filepath.Join(root, "test", "conformance", "compare", "wording.txt"), failed, complete))
+	err = errors.Join(err, c.report.close(), c.agreed.save()) // an interrupted run is judged as far as it got
+	if err == nil && c.report.requests == 0 && !o.selects("identities") && !o.selects("discovery") {
+		return fmt.Errorf("no kind matches %q", &o.kinds)
+	}
+	fmt.Printf("%d of %d responses differ, besides %d in known.yaml; see %s\n", c.report.different, c.report.requests, c.report.listed, o.out)
+	baseline := filepath.Join(o.root, "test", "conformance", "compare", "wording.txt")
+	if servers.older {
+		baseline = os.DevNull
+	}
+	return errors.Join(err, checkBaseline(c.report.results, baseline, failed, o.isComplete() && err == nil))
 }

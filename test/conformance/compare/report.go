@@ -18,6 +18,10 @@ type report struct {
 	mu                  sync.Mutex // held by add
 	requests, different int
 	results             map[string]severity // by request
+	listed              int                 // responses whose differences are all known
+
+	known         knownDifferences
+	ignoreWording bool
 
 	file   *os.File
 	out    *bufio.Writer
@@ -50,15 +54,25 @@ func (r *report) close() error {
 
 var details = regexp.MustCompile(`"[^"]*"|\d+|\S+: `)
 
-// add counts a request and, if the responses differ, what differs.
-func (r *report) add(request string, officialResponse, ownResponse resp) {
+// add counts a request and, if the responses differ, what differs. It reports whether they agree without an exception.
+func (r *report) add(request string, officialResponse, ownResponse resp) (agree bool) {
 	level, found := differences(officialResponse, ownResponse)
+	if level == wording && r.ignoreWording {
+		level, found = same, nil
+	}
+	found = slices.DeleteFunc(found, func(d difference) bool {
+		return r.known.has(strings.Join([]string{request, d.Path, text(d.Official), text(d.Own)}, " | "))
+	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if agree = level == same; !agree && len(found) == 0 {
+		level = same
+		r.listed++
+	}
 	r.results[request] = max(r.results[request], level)
 	r.requests++
 	if len(found) == 0 {
-		return
+		return agree
 	}
 	r.different++
 	last := found[len(found)-1]
@@ -71,6 +85,7 @@ func (r *report) add(request string, officialResponse, ownResponse resp) {
 		r.groups[key] = g
 	}
 	g.count++
+	return false
 }
 
 func text(value any) string {

@@ -37,6 +37,12 @@ func differences(official, own resp) (severity, []difference) {
 	}
 	_, isTable := official.Body.(tableCells)
 	found := diff("", comparable(withSortedCauses(official.Body)), comparable(withSortedCauses(own.Body)))
+	if a, b := unknownFields(official), unknownFields(own); !slices.Equal(a, b) {
+		if !isSuccess(official) {
+			found = nil
+		}
+		return outcome, append(found, difference{"warnings", a, b})
+	}
 	if len(found) > 0 && isSuccess(official) && !isTable {
 		return outcome, found
 	}
@@ -47,6 +53,11 @@ func differences(official, own resp) (severity, []difference) {
 		return wording, found
 	}
 	return same, nil
+}
+
+// unknownFields returns the warnings that are errors under strict validation.
+func unknownFields(a resp) []string {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(a.Warnings)), func(w string) bool { return !strings.Contains(w, "unknown field") })
 }
 
 // withSortedCauses reduces a validation error with several causes to a form that does not depend on their order, which
@@ -93,8 +104,7 @@ var varying = map[string]bool{"uid": true, "creationTimestamp": true, "resourceV
 var (
 	// A time, a UID, or an address that a server chose.
 	varyingText  = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|10\.198(\.\d+){2}`)
-	printedValue = regexp.MustCompile(`(Invalid|Duplicate|Unsupported) value: `)
-	printedDiff  = regexp.MustCompile(`(?s)\n.*`)
+	printedValue = regexp.MustCompile(` value: `)
 	// The stored resource version, in the error of a failed precondition.
 	printedVersion = regexp.MustCompile(`(ResourceVersion in (?:object meta: |record \())\d+`)
 )
@@ -126,11 +136,26 @@ func comparable(value any) any {
 		}
 		return kept
 	case string:
-		v = varyingText.ReplaceAllString(v, "…")
-		v = printedVersion.ReplaceAllString(v, "${1}…")
-		return printedDiff.ReplaceAllString(withoutObjects(v), "")
+		v, _, _ = strings.Cut(v, "\n") // the rest is a diff of internal types
+		if mayVary(v) {
+			v = varyingText.ReplaceAllString(v, "…")
+		}
+		if !strings.Contains(v, " ") {
+			return v
+		}
+		return withoutObjects(printedVersion.ReplaceAllString(v, "${1}…"))
 	}
 	return value
+}
+
+// mayVary is a cheap precondition of varyingText, which would otherwise take most of the command's time.
+func mayVary(s string) bool {
+	for i := range len(s) - 5 {
+		if s[i] == '-' && (s[i+3] == '-' || s[i+5] == '-') {
+			return true
+		}
+	}
+	return strings.Contains(s, "10.198")
 }
 
 // withoutObjects removes the objects and lists that a message prints as JSON: the official server prints its internal
@@ -146,12 +171,16 @@ func withoutObjects(message string) string {
 		message = message[at[1]:]
 		var value any
 		decoder := json.NewDecoder(strings.NewReader(message))
-		if strings.IndexAny(message, "{[n") != 0 || decoder.Decode(&value) != nil {
+		if !printsValue(b.String()) || strings.IndexAny(message, "{[n") != 0 || decoder.Decode(&value) != nil {
 			continue
 		}
 		b.WriteString("…")
 		message = message[decoder.InputOffset():]
 	}
+}
+
+func printsValue(s string) bool {
+	return strings.HasSuffix(s, "Invalid value: ") || strings.HasSuffix(s, "Duplicate value: ") || strings.HasSuffix(s, "Unsupported value: ")
 }
 
 func diff(path string, a, b any) (all []difference) {

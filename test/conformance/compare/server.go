@@ -31,17 +31,28 @@ const services = "10.198.0.0/16"
 
 // server is one of the two API servers.
 type server struct {
-	url    string
-	client *http.Client
-	as     identity // impersonated, unless it is zero
-	accept string   // the default is JSON
+	url         string
+	client      *http.Client
+	as          identity // impersonated, unless it is zero
+	accept      string   // the default is JSON
+	contentType string   // the default is JSON, or a merge patch
 }
 
 // pair has both servers.
-type pair struct{ official, own *server }
+type pair struct {
+	official, own *server
+	older         bool // they serve an older version
+}
+
+func ownFlags(programs assets.APIServer, shared []string) []string {
+	return append([]string{"--kubernetes-version=" + programs.Minor}, shared...)
+}
+
+// relaxedGC trades memory for CPU time in both servers.
+const relaxedGC = "GOGC=400"
 
 // start starts both servers. stop kills them, because their state is not needed afterwards.
-func start(ctx context.Context, programs assets.APIServer, proa string) (_ pair, stop func(), err error) {
+func start(ctx context.Context, programs assets.APIServer, proa string, shared []string) (_ pair, stop func(), err error) {
 	dir, err := os.MkdirTemp("", "compare")
 	if err != nil {
 		return pair{}, nil, err
@@ -62,28 +73,36 @@ func start(ctx context.Context, programs assets.APIServer, proa string) (_ pair,
 	}()
 	launch := func(binary string, args ...string) error {
 		cmd := exec.CommandContext(ctx, binary, args...)
-		cmd.Dir = dir
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), relaxedGC)
+		if binary == programs.Server {
+			cmd.Args = append(cmd.Args, shared...)
+		}
 		if err := cmd.Start(); err != nil {
 			return err
 		}
 		running = append(running, cmd)
 		return nil
 	}
-	var both pair
+	both := pair{older: programs.LatestSource != ""}
 	if both.official, err = startOfficial(ctx, programs, dir, launch); err != nil {
 		return both, stop, fmt.Errorf("kube-apiserver: %w", err)
 	}
-	both.own, err = startOwn(ctx, proa)
+	both.own, err = startOwn(ctx, proa, ownFlags(programs, shared))
 	return both, stop, err
 }
 
 // startOwn starts a proa API server that exits with this process.
-func startOwn(ctx context.Context, proa string) (*server, error) {
+func startOwn(ctx context.Context, proa string, flags []string) (*server, error) {
 	proa, err := filepath.Abs(proa)
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig, err := exec.CommandContext(ctx, proa, "up", "--ephemeral", "--api-only", "--service-cidr", services).Output()
+	cmd := exec.CommandContext(ctx, proa, append([]string{"up", "--ephemeral", "--api-only", "--service-cidr", services}, flags...)...)
+	cmd.Env = append(os.Environ(), relaxedGC)
+	kubeconfig, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%w: %s", err, exit.Stderr)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s up: %w", proa, err)
 	}
@@ -177,8 +196,8 @@ func (s *server) send(ctx context.Context, method, path string, body any) (resp,
 		return resp{}, err
 	}
 	request.Header.Set("Accept", cmp.Or(s.accept, "application/json"))
-	request.Header.Set("Content-Type", "application/json")
-	if method == http.MethodPatch {
+	request.Header.Set("Content-Type", cmp.Or(s.contentType, "application/json"))
+	if method == http.MethodPatch && s.contentType == "" {
 		request.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	if s.as.User != "" {

@@ -25,6 +25,7 @@ const storedUID, storedVersion = "${uid}", "${resourceVersion}"
 // target is one object on both servers.
 type target struct {
 	kind          string
+	original      string // the object of objects.yaml
 	official, own *instance
 }
 
@@ -36,7 +37,7 @@ type instance struct {
 }
 
 func newTarget(servers pair, kind, collection, name string) *target {
-	return &target{kind, &instance{server: servers.official, collection: collection, name: name}, &instance{server: servers.own, collection: collection, name: name}}
+	return &target{kind, "", &instance{server: servers.official, collection: collection, name: name}, &instance{server: servers.own, collection: collection, name: name}}
 }
 
 func (t *target) describe(method, subresource string) string {

@@ -4,6 +4,7 @@ package assets
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	_ "embed"
@@ -22,6 +23,8 @@ type Assets struct {
 	Version  string // of Kubernetes
 	Programs string // directory of e2e.test and kubectl
 	Images   string // an OCI layout of all images, by the suite's names
+	// GivenKubectl replaces the kubectl in Programs, unless it is empty.
+	GivenKubectl string
 }
 
 // E2E returns the path of the suite's test binary.
@@ -31,7 +34,7 @@ func (a Assets) E2E() string { return filepath.Join(a.Programs, "e2e.test") }
 func (a Assets) E2ENode() string { return filepath.Join(a.Programs, "e2e_node.test") }
 
 // Kubectl returns the path of the kubectl that matches the suite's version.
-func (a Assets) Kubectl() string { return filepath.Join(a.Programs, "kubectl") }
+func (a Assets) Kubectl() string { return cmp.Or(a.GivenKubectl, filepath.Join(a.Programs, "kubectl")) }
 
 //go:embed recipes.go
 var recipeText string
@@ -40,11 +43,15 @@ var recipeText string
 type Config struct {
 	Module string // directory of this module
 	Cache  string
+	// Minor selects an older release's suite or kube-apiserver, such as 1.34. The default is the module's version.
+	Minor string
+	// Given is an optional directory with that release's kube-apiserver or kubectl, which are then not built.
+	Given string
 	// Drivers is an optional directory of binaries from the kubernetes-csi repositories, named after their images.
 	Drivers string
 	// NodeSuite builds the node suite's test binary instead of the e2e suite's.
 	NodeSuite bool
-	Log       io.Writer // gets a line foreverything that is being made
+	Log       io.Writer // gets a line for everything that is being made
 }
 
 // Make builds the missing assets. It waits for any other process that is building them.
@@ -72,10 +79,21 @@ func Make(ctx context.Context, c Config) (Assets, error) {
 		{filepath.Join(a.Programs, "hostpathplugin"), b.makeProxy},
 		{a.Images, b.makeImages},
 	}
+	older, unlockOlder, err := b.forMinor(ctx)
+	if err != nil {
+		return a, err
+	}
+	defer unlockOlder()
+	if older != b {
+		steps = steps[1 : len(steps)-1] // only the contents of the images
+	}
 	for _, s := range steps {
 		if err := once(ctx, s.path, s.make); err != nil {
 			return a, err
 		}
+	}
+	if older != b {
+		return b.makeOlderSuite(ctx, older)
 	}
 	return a, nil
 }
@@ -103,10 +121,11 @@ func digest(s string) string {
 
 type builder struct {
 	Config
-	version string
-	source  string // directory of k8s.io/kubernetes
-	cache   string // of this version and these dependencies
-	drivers []recipe
+	version    string
+	source     string // directory of k8s.io/kubernetes
+	cache      string // of this version and these dependencies
+	drivers    []recipe
+	extraFlags []string // of the go command
 }
 
 // newBuilder locks the assets of the suite's version and returns a builder for them. The caller must call unlock.

@@ -5,10 +5,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -19,8 +21,23 @@ import (
 	imageutils "k8s.io/kubernetes/test/utils/image"
 )
 
-// makeImages writes all images into one OCI layout, in which they share layers.
+// images returns the recipes by the names of their images.
+func (b *builder) images() map[string]recipe {
+	all := map[string]recipe{}
+	for _, r := range withDrivers(recipes(b.programs(), b.source), b.drivers) {
+		for _, ref := range names(r.image) {
+			all[ref] = r
+		}
+	}
+	return all
+}
+
 func (b *builder) makeImages(ctx context.Context, dir string) error {
+	return b.writeImages(ctx, dir, b.images())
+}
+
+// writeImages writes images into one OCI layout, in which they share layers.
+func (b *builder) writeImages(ctx context.Context, dir string, images map[string]recipe) error {
 	bases, err := b.makeBases(ctx)
 	if err != nil {
 		return err
@@ -29,19 +46,18 @@ func (b *builder) makeImages(ctx context.Context, dir string) error {
 	if err != nil {
 		return fmt.Errorf("images: %w", err)
 	}
-	for _, r := range withDrivers(recipes(b.programs(), b.source), b.drivers) {
-		for _, ref := range names(r.image) {
-			image, err := r.make(ref, bases)
-			if err == nil && r.image == imageutils.Agnhost {
-				image, err = withPrivateRegistry(image, b.programs())
-			}
-			if err == nil {
-				annotations := map[string]string{"io.containerd.image.name": ref, "org.opencontainers.image.ref.name": ref}
-				err = out.AppendImage(image, layout.WithAnnotations(annotations))
-			}
-			if err != nil {
-				return fmt.Errorf("image %s: %w", ref, err)
-			}
+	for _, ref := range slices.Sorted(maps.Keys(images)) {
+		r := images[ref]
+		image, err := r.make(ref, bases)
+		if err == nil && r.image == imageutils.Agnhost {
+			image, err = withPrivateRegistry(image, b.programs())
+		}
+		if err == nil {
+			annotations := map[string]string{"io.containerd.image.name": ref, "org.opencontainers.image.ref.name": ref}
+			err = out.AppendImage(image, layout.WithAnnotations(annotations))
+		}
+		if err != nil {
+			return fmt.Errorf("image %s: %w", ref, err)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -60,4 +61,12 @@ func (b *builder) makeModule(ctx context.Context, out string) error {
 	text := strings.Replace(string(upstream), "module k8s.io/kubernetes", "module release\n\nrequire k8s.io/kubernetes "+b.version, 1)
 	text = stagingDirectory.ReplaceAllString(text, "=> $1 v0"+strings.TrimPrefix(b.version, "v1"))
 	return os.WriteFile(out, []byte(text), 0o644)
+}
+
+// givenOrBuilt returns the binary of the same name in Config.Given, or else builds it at path.
+func (b *builder) givenOrBuilt(ctx context.Context, path, pkg string) (string, error) {
+	if b.Given == "" {
+		return path, b.build(ctx, path, pkg)
+	}
+	return exec.LookPath(filepath.Join(b.Given, filepath.Base(path)))
 }

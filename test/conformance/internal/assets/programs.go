@@ -17,7 +17,7 @@ func (b *builder) flags() []string {
 	major, minor, _ := strings.Cut(strings.TrimPrefix(b.version, "v"), ".")
 	minor, _, _ = strings.Cut(minor, ".")
 	link := []string{"-s", "-w", "-X", pkg + "gitVersion=" + b.version, "-X", pkg + "gitMajor=" + major, "-X", pkg + "gitMinor=" + minor}
-	return []string{"-trimpath", "-tags=", "-ldflags", strings.Join(link, " ")}
+	return append([]string{"-trimpath", "-tags=", "-ldflags", strings.Join(link, " ")}, b.extraFlags...)
 }
 
 func (b *builder) makeSuite(ctx context.Context, out, pkg string) error {
@@ -68,8 +68,13 @@ make -s -j"$(nproc)" busybox
 cp busybox "$2"
 `
 
-// APIServer holds the paths of the kube-apiserver and etcd binaries for the suite's version.
-type APIServer struct{ Server, Etcd string }
+// APIServer holds the paths of the kube-apiserver and etcd binaries.
+type APIServer struct {
+	Server, Etcd string
+	Minor        string // such as 1.34
+	// LatestSource is the directory of the latest k8s.io/kubernetes if Server is older, and otherwise empty.
+	LatestSource string
+}
 
 // MakeAPIServer builds kube-apiserver and etcd if they are missing.
 func MakeAPIServer(ctx context.Context, c Config) (APIServer, error) {
@@ -78,9 +83,17 @@ func MakeAPIServer(ctx context.Context, c Config) (APIServer, error) {
 		return APIServer{}, err
 	}
 	defer unlock()
-	dir := filepath.Join(b.cache, "apiserver")
-	a := APIServer{Server: filepath.Join(dir, "kube-apiserver"), Etcd: filepath.Join(dir, "etcd")}
-	return a, errors.Join(os.MkdirAll(dir, 0o755), b.build(ctx, a.Server, "k8s.io/kubernetes/cmd/kube-apiserver"), b.build(ctx, a.Etcd, "go.etcd.io/etcd/server/v3"))
+	r, unlockRelease, err := b.forMinor(ctx)
+	if err != nil {
+		return APIServer{}, err
+	}
+	defer unlockRelease()
+	a := APIServer{Etcd: filepath.Join(b.cache, "apiserver", "etcd"), Minor: r.version[1:strings.LastIndex(r.version, ".")]}
+	if r != b {
+		a.LatestSource = b.source
+	}
+	a.Server, err = r.givenOrBuilt(ctx, filepath.Join(r.cache, "apiserver", "kube-apiserver"), "k8s.io/kubernetes/cmd/kube-apiserver")
+	return a, errors.Join(err, b.build(ctx, a.Etcd, "go.etcd.io/etcd/server/v3"))
 }
 
 // MakeControllers builds kube-controller-manager and kube-scheduler if they are missing, and returns their directory.

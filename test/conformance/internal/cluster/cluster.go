@@ -21,8 +21,9 @@ import (
 type Cluster struct {
 	Binary string // bin/proa
 	Data   string
-	Two    bool // two nodes instead of one
-	Dual   bool // dual-stack, IPv4 first
+	Two    bool   // two nodes instead of one
+	Dual   bool   // dual-stack, IPv4 first
+	Minor  string // for --kubernetes-version; may be empty
 	Log    io.Writer
 }
 
@@ -89,6 +90,9 @@ func (c Cluster) Up(ctx context.Context, keep bool) error {
 			return err
 		}
 		args = append(args, "--api-port", fmt.Sprint(port))
+		if c.Minor != "" {
+			args = append(args, "--kubernetes-version", c.Minor)
+		}
 		if c.Dual {
 			args = append(args, "--cluster-cidr", c.podRanges())
 		}

@@ -1,0 +1,14 @@
+# The accepted differences, other than those of wording. A match applies to "REQUEST | PATH | OFFICIAL | PROA" for each
+# value that differs in a response, and to the lines that the comparisons of discovery and identities print.
+- versions: 1.34 1.35 1.36 1.37
+  match: '^only proa has .*metrics'
+  reason: The metrics API is built in.
+- versions: 1.34 1.35 1.36
+  match: '(CSINode|csinodes).* \| \.status \| – \| \{}$|CSINode \S+ a with status = .* \| warnings|^only proa has .*storage\.v1\.(CSINode\.status|CSINodeStatus|StorageHealth)'
+  reason: The Go type of CSINode always encodes an empty status, so that field must stay known. Nothing is ever stored in it.
+- versions: 1.34 1.35
+  match: '^ambiguous addresses: '
+  reason: Addresses with leading zeros or in IPv4-mapped form stay invalid, because programs disagree on what they mean.
+- versions: 1.34 1.35
+  match: '^proa lacks: role (/system:controller:(expand-controller|persistent-volume-binder) get services$|kube-system/system::leader-locking\S+ \S+ configmaps)'
+  reason: Upstream removed these permissions as unused. Raising the version would not revoke them.
