@@ -50,8 +50,9 @@ func TestActionStartsAClusterForLaterSteps(t *testing.T) {
 	s := newSite(t)
 	host := s.cleanHost(t)
 	host.run(t, `chmod 755 .; mkdir -m 777 temp; RUNNER_ENVIRONMENT=github-hosted RUNNER_TEMP=$PWD/temp GITHUB_ENV=$PWD/env GITHUB_OUTPUT=$PWD/output ACTION_REF=`+version(t)+
-		` INPUT_BASE_URL=`+s.url+` INPUT_ARGS=$'--max-pods 17\n--node-name runner\n' /src/packaging/action.sh`)
+		` INPUT_BASE_URL=`+s.url+` INPUT_KUBERNETES_VERSION=1.35 INPUT_ARGS=$'--max-pods 17\n--node-name runner\n' /src/packaging/action.sh`)
 	const step = "set -a; . ./env; "
+	host.expect(t, ` v1\.35\.`, step+"proa kubectl get node runner")
 	host.expect(t, "^17$", step+"proa kubectl get node runner -o 'jsonpath={.status.capacity.pods}'")
 	host.expect(t, "condition met", step+firstPod("proa kubectl"))
 	host.expect(t, "^kubeconfig=/home/user/temp/proa.kubeconfig\n$", "cat output")

@@ -8,7 +8,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
@@ -131,4 +133,25 @@ func TestNodeWithAHangingRuntimeIsNotReady(t *testing.T) {
 	runtime.hangs.Store(true)
 	r.Nudge()
 	eventually(t, client, "not ready", func(n *v1.Node) bool { return !isReady(n) })
+}
+
+func TestDroppedStatusFieldsAreNotSentAgain(t *testing.T) {
+	client, patches := fake.NewClientset(), 0
+	client.PrependReactor("*", "nodes", func(action clienttesting.Action) (bool, apiruntime.Object, error) {
+		if action.GetSubresource() == "status" {
+			patches++
+		}
+		_, obj, err := clienttesting.ObjectReaction(client.Tracker())(action)
+		if node, ok := obj.(*v1.Node); ok {
+			node.Status.DeclaredFeatures = nil
+		}
+		return true, obj, err
+	})
+	r, err := New(Config{Name: "n1", Client: client, Runtime: &fakeRuntime{}, DataDir: t.TempDir(), Root: hostFiles, Reserve: reserve()})
+	for i := 0; i < 5 && err == nil; i++ {
+		err = r.sync(t.Context())
+	}
+	if err != nil || patches != 1 {
+		t.Errorf("got %d status patches, want 1: %v", patches, err)
+	}
 }

@@ -1,5 +1,5 @@
 // Package emulation makes the API server serve the API of an older Kubernetes version, by applying the table of package
-// kubeversion at the server's boundary (docs/adr/0015). For the default API, every method returns its input.
+// kubeversion at the server's boundary (docs/adr/0016). For the default API, every method returns its input.
 //
 //	fields.go      finds fields of the table in objects and in JSON
 //	unknown.go     fields that do not exist yet → strict decoding errors
