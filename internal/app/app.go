@@ -72,6 +72,7 @@ func run(ctx context.Context, c config.Config, hooks config.Hooks, role func(con
 		return err
 	}
 	s.role = role(c, s.cluster)
+	s.openObservers()
 	if s.proxy, err = host.SetUpProxy(c.NodeFiles(), c.Join.Server, s.cluster); err != nil {
 		return err
 	}

@@ -71,6 +71,7 @@ func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	control.HandleListeners(mux, s.listeners)
 	control.HandleLostFiles(mux, s.runtime.LostFiles)
 	control.HandleRejections(mux, s.controlPlane.scheduler.Rejections)
+	s.observers.records.Handle(mux, s.pollObservers)
 	if hosted := s.registry.get(); hosted != nil {
 		mux.Handle(registry.NodePath+"/", http.StripPrefix(registry.NodePath, hosted.ReadOnly()))
 	}

@@ -75,6 +75,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		Authentication:       authn.Hooks{Resolve: s.controlPlane.users.get().Resolve, Authenticated: s.controlPlane.oldKeyUses.Record},
 		Admission:            admit.Options{Disable: s.disabledAdmission()},
 		Replica:              s.replica(),
+		Observations:         apiserver.Observations{Record: s.observers.record, Servers: s.controlPlane.servers.get().Names},
 		Flags:                s.flagz(),
 		Logger:               s.log,
 	}

@@ -28,7 +28,7 @@ func (s *system) openNetwork() error {
 	}
 	return s.network.fill(nodenet.Open(nodenet.Config{
 		Layout: s.layout, Cluster: &s.cluster, ClusterFile: &s.clusterFile, CNI: s.node.cni, BuiltInIPAM: s.builtInIPAM(), Agent: s.role == RoleAgent,
-		NodePorts: ports, ReservedPorts: s.reservedPorts(), HostAddrs: s.hostAddrs, SafeMode: s.safeMode, Log: s.log,
+		NodePorts: ports, ReservedPorts: s.reservedPorts(), HostAddrs: s.hostAddrs, SafeMode: s.safeMode, Observer: s.observers.network, Log: s.log,
 	}))
 }
 
@@ -82,7 +82,7 @@ func (s *system) hostAddrs(ctx context.Context) (m podnet.HostAddrs) {
 // runtimeNetwork returns the network to which the built-in runtime attaches pods.
 func (s *system) runtimeNetwork() adapter.PodNetwork {
 	n := s.network.get()
-	return adapter.PodNetwork{BuiltIn: n.Pods, Plugins: n.Plugins, ByPlugins: s.node.cni.ConfDir != "", Policies: n.Policies}
+	return adapter.PodNetwork{BuiltIn: n.Pods, Plugins: n.Plugins, ByPlugins: s.node.cni.ConfDir != "", Policies: n.Policies, Observer: s.observers.records}
 }
 
 func (s *system) podRange() podrange.Node {

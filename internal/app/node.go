@@ -46,6 +46,9 @@ func (s *system) startNode(ctx context.Context, identity nodeIdentity, clients *
 	if err := s.startServices(ctx, clients, components); err != nil {
 		return err
 	}
+	if err := s.startObservers(ctx, clients, components); err != nil {
+		return err
+	}
 	if err := s.startKubelet(ctx, identity, clients, components); err != nil {
 		return err
 	}
@@ -104,7 +107,7 @@ func (s *system) startKubelet(ctx context.Context, identity nodeIdentity, client
 		Labels: labels, Annotations: s.network.get().Annotations(s.podRange()), PodCapacity: s.podRange().Capacity(s.cluster.PodRanges()),
 		StaticPodRules: adapter.StaticPodRules(), DefaultStaticPods: s.node.primary && s.enclave == nil,
 		Listener: s.node.listener, AddRoutes: s.addRemoteCommands, Collectors: proxy.Metrics(), Flags: s.flagz(),
-		ReadCgroup: cri.CgroupReader(),
+		ReadCgroup: cri.CgroupReader(), Observe: s.observers.record,
 		GoPausable: func(loops ...func(context.Context) error) {
 			s.safeMode.Go(ctx, components, safemode.NodeAgent, loops...)
 		},

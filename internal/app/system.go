@@ -57,6 +57,7 @@ type system struct {
 	network      slot[nodenet.Network]
 	localhost    slot[localhost.Forwarder]
 	netcheck     netcheck.Checker
+	observers    observers
 }
 
 // controlPlaneSlots holds the control plane components. They are unset if this process runs no control plane.

@@ -8,6 +8,8 @@ import (
 
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/diagnose/observer"
+	"github.com/proa-project/proa/internal/kube/observation"
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/network/policy"
@@ -21,6 +23,7 @@ type PodNetwork struct {
 	Plugins   *cni.Network
 	ByPlugins bool
 	Policies  *policy.Controller // nil if the runtime runs without a node
+	Observer  *observer.Observer
 }
 
 var _ cri.Network = PodNetwork{}
@@ -35,6 +38,7 @@ func (n PodNetwork) Attach(ctx context.Context, r cri.AttachRequest) ([]netip.Ad
 	if err != nil {
 		return nil, err
 	}
+	n.Observer.Attach(r.SandboxID, observation.Pod{Namespace: r.Namespace, Name: r.Name, UID: r.UID}, addrs)
 	return addrs, nil
 }
 
@@ -86,6 +90,7 @@ func (n PodNetwork) attachByPlugins(ctx context.Context, r cri.AttachRequest) ([
 // Detach detaches the pod from both the CNI plugins and the built-in network, because the choice between them may have
 // changed since it was attached.
 func (n PodNetwork) Detach(ctx context.Context, sandboxID string) error {
+	n.Observer.Detach(sandboxID)
 	if n.Policies != nil {
 		if err := n.Policies.Detach(sandboxID); err != nil {
 			return err

@@ -27,6 +27,7 @@ type Settings struct {
 	APIAddress     netip.Addr
 	NodeIP         netip.Addr
 	LocalhostPorts bool
+	Observe        bool
 	Network        Network
 	CNI            CNI
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/observed"
 	"github.com/proa-project/proa/internal/kube/identity"
 )
 
@@ -35,6 +36,9 @@ func (s *Server) requestAuthorizer(next authorizer.UnconditionalAuthorizer) auth
 		}
 		if decision != authorizer.DecisionAllow && identity.IsBuiltIn(a.GetUser()) && !authz.DependsOnNodeRelations(a) {
 			s.config.ComponentDenied(a)
+		}
+		if decision != authorizer.DecisionAllow {
+			observed.Denial(s.config.Observations.Record, a)
 		}
 		return decision, reason, err
 	})

@@ -63,6 +63,7 @@ type Config struct {
 	InProcessNode func(node string) http.Handler
 
 	Replica        Replica
+	Observations   Observations
 	Flags          flagz.Reader // served at /flagz; may be nil
 	Audit          Audit
 	EncryptionFile string // an apiserver.config.k8s.io/v1 EncryptionConfiguration; "" stores plain text

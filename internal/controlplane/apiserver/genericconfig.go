@@ -54,6 +54,7 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	g.BuildHandlerChainFunc = func(api http.Handler, c *genericserver.Config) http.Handler {
 		api = s.emulator.StrategicPatches(api, s.typeOf, c.MaxRequestBodyBytes, s.scheme.Codecs)
 		api = quantities.Patches{TypeOf: s.typeOf, MaxBytes: c.MaxRequestBodyBytes, Codecs: s.scheme.Codecs}.Wrap(api)
+		api = s.withObservations(api, c.Authorization.Authorizer)
 		api = rejectInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
 		api = s.config.Replica.endStaleWatches(api, s.scheme.Codecs)
 		chain := *c // a copy, because the additional checks of handlers and admission use the plain authorizer

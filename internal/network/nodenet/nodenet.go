@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config"
@@ -45,6 +47,7 @@ type Config struct {
 	// HostAddrs returns the current addresses of this host and of the control plane.
 	HostAddrs func(context.Context) podnet.HostAddrs
 	SafeMode  *safemode.Guard
+	Observer  Observer // optional
 	Log       *slog.Logger
 }
 
@@ -54,12 +57,18 @@ type Network struct {
 	Pods     *podnet.Network
 	Plugins  *cni.Network
 	Policies *policy.Controller // nil unless StartServices was asked to create it
+	// KnownPods watches the pods of all nodes or, on an agent without Policies, of this one. StartServices sets it.
+	KnownPods cache.SharedIndexInformer
 
 	cfg    Config
 	proxy  *proxy.Proxy
 	dns    *dns.Server
 	tunnel *podnet.Tunnel
 	ranges atomic.Pointer[podrange.Follower]
+
+	packets    *packetfilter.PacketLog // nil without an Observer, or with packetsErr
+	packetsErr error
+	services   corelisters.ServiceLister
 }
 
 // Open sets up the packet filter and the pod network. It does not need the API server.
@@ -83,6 +92,9 @@ func Open(c Config) (n *Network, err error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if c.Observer != nil {
+		n.packets, n.packetsErr = n.Filter.OpenLog(c.Cluster.Ranges.All())
 	}
 	return n, nil
 }

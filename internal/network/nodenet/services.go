@@ -34,7 +34,7 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 	n.proxy, err = proxy.New(proxy.Config{
 		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Pods: n.cfg.Cluster.Ranges.Pods(), Services: n.cfg.Cluster.Ranges.Services(),
 		ReservedPorts: n.cfg.ReservedPorts, APIServers: n.remoteAPIServers(ctx, c.ServerPort), Etcd: n.externalEtcd(ctx), HostAnnotation: podnet.HostAnnotation,
-		Localhost: c.Localhost, Filter: n.Filter, Informers: clients.Informers, Recorder: clients.Recorder("kube-proxy", n.cfg.Cluster.Node), Log: n.cfg.Log,
+		Rejects: n.logRules(), Localhost: c.Localhost, Filter: n.Filter, Informers: clients.Informers, Recorder: clients.Recorder("kube-proxy", n.cfg.Cluster.Node), Log: n.cfg.Log,
 	})
 	if err != nil {
 		return err
@@ -45,12 +45,14 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 	}
 	n.dns, err = dns.New(dns.Config{
 		Addrs: n.cfg.Cluster.NodeAddrs(), ServiceIPs: n.cfg.Cluster.DNSAddrs(), Domain: c.Domain, ClusterRanges: n.cfg.Cluster.Ranges.All(),
-		ForeignPods: !n.cfg.BuiltInIPAM, ResolvConf: c.ResolvConf, Informers: clients.Informers, Log: n.cfg.Log,
+		ForeignPods: !n.cfg.BuiltInIPAM, Observer: n.cfg.Observer, ResolvConf: c.ResolvConf, Informers: clients.Informers, Log: n.cfg.Log,
 	})
 	if err != nil {
 		return err
 	}
 	n.cfg.SafeMode.Go(ctx, components, safemode.DNS, n.dns.Run)
+	components.Go(func() error { n.observePackets(ctx); return nil })
+	n.KnownPods, n.services = informer.Pods(clients.Informers).Informer(), informer.Services(clients.Informers).Lister()
 	if !c.Policies {
 		return nil
 	}
@@ -80,18 +82,17 @@ func (n *Network) externalEtcd(ctx context.Context) []netip.AddrPort {
 }
 
 func (n *Network) makePolicies(ctx context.Context, clients *kubeclient.Set, components *errgroup.Group) (err error) {
-	pods := informer.Pods(clients.Informers).Informer()
 	// NetworkPolicies can select any pod in the cluster, but an agent's shared informer watches only local pods.
 	if n.cfg.Agent {
-		pods = policy.NewPodInformer(clients.Services)
+		n.KnownPods = policy.NewPodInformer(clients.Services)
 	}
 	informers := n.cfg.SafeMode.Informers(ctx, safemode.NetworkPolicy, clients.Informers)
 	n.Policies, err = policy.New(policy.Config{
-		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Informers: informers, Pods: pods, Filter: n.Filter, Log: n.cfg.Log,
-		DNS: n.resolvers(), Recorder: clients.Recorder("network-policy", n.cfg.Cluster.Node),
+		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Informers: informers, Pods: n.KnownPods, Filter: n.Filter, Log: n.cfg.Log,
+		DNS: n.resolvers(), Drops: n.logRules(), Recorder: clients.Recorder("network-policy", n.cfg.Cluster.Node),
 	})
 	if err == nil && n.cfg.Agent {
-		components.Go(func() error { pods.RunWithContext(ctx); return nil })
+		components.Go(func() error { n.KnownPods.RunWithContext(ctx); return nil })
 	}
 	return err
 }

@@ -25,7 +25,7 @@ type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config configures a Controller. All fields are required.
+// Config configures a Controller. All fields but Drops are required.
 type Config struct {
 	ClusterID string
 	Node      string
@@ -33,6 +33,7 @@ type Config struct {
 	Pods      cache.SharedIndexInformer // pods on all nodes
 	DNS       []Resolver                // one per IP family of the cluster
 	Filter    PacketFilter
+	Drops     nft.Log
 	Recorder  record.EventRecorder
 	Log       *slog.Logger
 }
@@ -57,7 +58,9 @@ func New(c Config) (*Controller, error) {
 	p := &Controller{config: c, changed: make(chan struct{}, 1), ready: make(chan struct{}), attached: map[string]Attachment{}}
 	for _, dns := range c.DNS {
 		family := nft.FamilyOf(dns.Addr)
-		p.models = append(p.models, NewModel(nft.TableID{Family: family.Table, Name: "proa-policy-" + c.ClusterID}, family, dns))
+		m := NewModel(nft.TableID{Family: family.Table, Name: "proa-policy-" + c.ClusterID}, family, dns)
+		m.LogDrops(c.Drops)
+		p.models = append(p.models, m)
 	}
 	return p, errors.Join(
 		watch(p, informer.Namespaces(c.Informers).Informer(), p.setNamespace),

@@ -10,6 +10,7 @@ import (
 	networking "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/proa-project/proa/internal/kube/observation"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
@@ -18,6 +19,7 @@ import (
 type Model struct {
 	family     *nft.Family
 	dns        Resolver
+	log        nft.Log
 	namespaces map[string]labels.Set
 	pods       map[string]*Pod               // by ID
 	compiled   map[string]map[string]*policy // by namespace and name
@@ -76,6 +78,12 @@ func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 		Rules: []nft.Rule{{nft.Established(), nft.Accept.Do()}, {nft.VerdictMap(string(egress)+podMap, f.Saddr())}},
 	})
 	return m
+}
+
+// LogDrops makes the table log the packets that it drops. It must be called before any policy is set.
+func (m *Model) LogDrops(log nft.Log) {
+	m.log = log
+	log.AddTo(m.change, m.family, string(observation.Dropped))
 }
 
 // Changes returns the nftables changes accumulated since the last call.
@@ -220,7 +228,7 @@ func (m *Model) use(policies []*policy, d direction) {
 		chain.Rules = append(chain.Rules, nft.Rule{nft.Jump(p.chains[d].Name).Do()})
 	}
 	if m.chains[chain.Name]++; m.chains[chain.Name] == 1 {
-		chain.Rules = append(chain.Rules, nft.Rule{nft.Drop.Do()})
+		chain.Rules = slices.Concat(chain.Rules, m.log.Rules(), []nft.Rule{{nft.Drop.Do()}})
 		m.change.PutChain(chain)
 	}
 }

@@ -44,6 +44,7 @@ type PacketFilter interface {
 
 // Config configures a Proxy. All fields except ReservedPorts, APIServers, Etcd, Localhost and HostAnnotation are required.
 type Config struct {
+	Rejects   nft.Log // logs connections to cluster IPs that reach no endpoint; optional
 	ClusterID string
 	Node      string
 	Pods      []netip.Prefix // cluster CIDRs, at least one per IP family
@@ -125,7 +126,9 @@ func New(config Config) (*Proxy, error) {
 	}
 	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
 		if len(f.Only(config.Services)) > 0 {
-			p.models = append(p.models, newModel(tableID(f, config.ClusterID), f, config.Pods, config.ReservedPorts...))
+			m := newModel(tableID(f, config.ClusterID), f, config.Pods, config.ReservedPorts...)
+			m.logRejects(config.Rejects)
+			p.models = append(p.models, m)
 		}
 	}
 	return p, errors.Join(

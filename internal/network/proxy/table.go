@@ -2,11 +2,13 @@ package proxy
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/observation"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
@@ -111,6 +113,15 @@ func (m *model) addBase() {
 		// unassigned IPs.
 		m.base("no_endpoints_"+name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter-10, append([]nft.Rule{translated}, m.rulesOf("no_endpoints", nft.NewConnection())...))
 	}
+}
+
+// logRejects logs the forwarded packets that are still addressed to a cluster IP after DNAT: the Service lacks the port,
+// or an endpoint for it. It must be called before the model's first change is taken.
+func (m *model) logRejects(log nft.Log) {
+	log.AddTo(m.change, m.family, string(observation.Rejected))
+	chain := m.change.Chains["no_endpoints_forward"]
+	const afterTranslated = 1
+	chain.Rules = slices.Insert(chain.Rules, afterTranslated, log.Rules(nft.InSet(clusterIPs, m.family.Daddr()))...)
 }
 
 func (m *model) addNATChains() {

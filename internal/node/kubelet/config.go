@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/kube/observation"
 	"github.com/proa-project/proa/internal/node"
 	nodecri "github.com/proa-project/proa/internal/node/cri"
 	"github.com/proa-project/proa/internal/node/execute"
@@ -56,6 +57,8 @@ type Config struct {
 	Collectors []prometheus.Collector
 	Flags      flagz.Reader
 
+	// Observe receives the probe timeouts of throttled containers. It may be nil.
+	Observe observation.Recorder
 	// ReadCgroup returns the resource usage of a cgroup.
 	ReadCgroup func(path string) (*runtimeapi.ContainerStats, error)
 	// GoPausable runs each function in a goroutine. The functions do not run while the node agent is paused by safe

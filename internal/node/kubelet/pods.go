@@ -46,12 +46,15 @@ func (k *Kubelet) makeVolumes() (err error) {
 	return err
 }
 
-func (k *Kubelet) makeAgent() error {
-	probes, err := probe.New(probe.Config{Executor: k.cfg.Runtime.Containers, Options: probe.Options{Eager: true}, Attempted: k.metrics.ProbeAttempted, Log: k.cfg.Log})
-	if err != nil {
+func (k *Kubelet) makeAgent() (err error) {
+	if k.cgroups, err = cgroup.Open("/sys/fs/cgroup", k.cfg.Layout.Cgroup()+"/kubepods"); err != nil {
 		return err
 	}
-	if k.cgroups, err = cgroup.Open("/sys/fs/cgroup", k.cfg.Layout.Cgroup()+"/kubepods"); err != nil {
+	probes, err := probe.New(probe.Config{
+		Executor: k.cfg.Runtime.Containers, Options: probe.Options{Eager: true}, Attempted: k.metrics.ProbeAttempted, Log: k.cfg.Log,
+		Throttling: probe.Throttling{Periods: k.cgroups.ThrottledPeriods, Record: k.cfg.Observe},
+	})
+	if err != nil {
 		return err
 	}
 	k.cgroups.LimitPIDs(k.cfg.Settings.PodPIDs)

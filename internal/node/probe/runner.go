@@ -30,8 +30,9 @@ type Config struct {
 	// MaxInFlight limits concurrent attempts. Zero means 4096.
 	MaxInFlight int
 	// Attempted is called after every attempt, possibly concurrently; may be nil.
-	Attempted func(Attempt)
-	Log       *slog.Logger
+	Attempted  func(Attempt)
+	Throttling Throttling
+	Log        *slog.Logger
 }
 
 // Attempt is one attempt of a probe.
@@ -144,9 +145,10 @@ func (r *Runner) startDue(slots chan struct{}, start func(*probeState)) time.Dur
 // attempt makes one attempt and reports its result.
 func (r *Runner) attempt(ctx context.Context, e *probeState, report func(Result)) {
 	r.mu.Lock()
-	podIP := e.podIP
+	podIP, resized := e.podIP, e.resized
 	r.mu.Unlock()
 	began := time.Now()
+	done := r.cfg.Throttling.watch(resized, e.name, e.id, e.kind, timeout(e.probe))
 	var a attemptResult
 	if err := contain.Run("probe", e.pod.Namespace+"/"+e.pod.Name, func() error {
 		a = r.probe(ctx, e, podIP)
@@ -154,6 +156,7 @@ func (r *Runner) attempt(ctx context.Context, e *probeState, report func(Result)
 	}); err != nil {
 		a.output = err.Error() // after a panic, the verdict is Unknown; the probe runs again next period
 	}
+	done(a.verdict)
 	if ctx.Err() != nil {
 		return
 	}

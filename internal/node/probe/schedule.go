@@ -82,6 +82,7 @@ type probeState struct {
 	container *v1.Container
 	probe     *v1.Probe
 	podIP     string
+	resized   *v1.Pod // pod as of the last sync, for its current limits
 
 	// due is the time of the next attempt, which may be an early retry. nextRegular is the time of the next periodic attempt.
 	due, nextRegular time.Time
@@ -124,7 +125,7 @@ func (s *schedule) sync(pod *v1.Pod, containers []Container, now time.Time) bool
 			k := key{pod.UID, c.ID, kind}
 			want = append(want, k)
 			if have := s.entries[k]; have != nil {
-				have.podIP = c.PodIP
+				have.podIP, have.resized = c.PodIP, pod
 				continue
 			}
 			s.add(k, pod, c, spec, probe, now)
@@ -170,7 +171,7 @@ func (s *schedule) add(k key, pod *v1.Pod, c *Container, spec *v1.Container, pro
 		// delay. Probing earlier could kill a slow-starting container that would survive under the kubelet.
 		first = later(earliest, started.Add(seconds(probe.InitialDelaySeconds).Truncate(period(probe))+period(probe)))
 	}
-	e := &probeState{key: k, name: c.Name, pod: pod, container: spec, probe: probe, podIP: c.PodIP, due: first, nextRegular: first, heapIndex: -1}
+	e := &probeState{key: k, name: c.Name, pod: pod, resized: pod, container: spec, probe: probe, podIP: c.PodIP, due: first, nextRegular: first, heapIndex: -1}
 	if s.opts.Eager && k.kind != Liveness && probe.Exec == nil {
 		e.due, e.eagerDelay = earliest, firstEagerDelay
 	} else if s.opts.Eager && k.kind == Readiness {

@@ -21,6 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/supervisor"
+	"github.com/proa-project/proa/internal/runtime/syscallwatch"
 )
 
 // Config configures the runtime.
@@ -31,6 +32,7 @@ type Config struct {
 	// Binaries returns the directory of the proa-keeper and pause binaries.
 	Binaries func(layout.Layout) (string, error)
 	Progress func(stage string)
+	Syscalls *syscallwatch.Watcher // optional
 	Log      *slog.Logger
 }
 
@@ -109,7 +111,7 @@ func (r *Runtime) Serve(ctx context.Context, components *errgroup.Group, network
 	service, err := cri.New(ctx, cri.Config{
 		Keeper: r.keeper, Images: imageAdapter{Store: r.Images}, Network: network,
 		StateDir: filepath.Join(r.cfg.Layout.Run, "cri"), ContainersDir: filepath.Join(r.cfg.Layout.Run, "containers"),
-		LayersDir: r.Images.ContainersDir(), Handlers: handlers, Libcontainer: libcontainer,
+		LayersDir: r.Images.ContainersDir(), Handlers: handlers, Libcontainer: libcontainer, Syscalls: r.cfg.Syscalls,
 		CgroupParent: r.cfg.Layout.Cgroup() + "/cri", Version: version.Proa, Log: r.cfg.Log,
 	})
 	if err != nil {

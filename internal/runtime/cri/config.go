@@ -3,6 +3,8 @@ package cri
 import (
 	"errors"
 	"log/slog"
+
+	"github.com/proa-project/proa/internal/runtime/syscallwatch"
 )
 
 // Config configures a Service.
@@ -26,6 +28,8 @@ type Config struct {
 	// Libcontainer makes the built-in runtime start all containers with runc's libcontainer instead of proa's own, faster
 	// launcher (package oci/launch).
 	Libcontainer bool
+	// Syscalls records what the default seccomp profile denies. It may be nil.
+	Syscalls *syscallwatch.Watcher
 	// Version is proa's version, which is reported as the runtime version.
 	Version string
 	// StreamAddr is the address that serves exec, attach and port-forward. It should be on loopback. Default 127.0.0.1:0.

@@ -59,6 +59,7 @@ func (s *Service) startContainer(ctx context.Context, c *container) error {
 	if !ready {
 		return newError(codes.FailedPrecondition, "start container %s: pod sandbox %s is not ready", c.id, c.sandbox.id)
 	}
+	s.watchSyscalls(c)
 	st, err := s.cfg.Keeper.Start(ctx, c.id)
 	if err == nil {
 		s.updateContainerStatus(st)

@@ -63,9 +63,11 @@ func (s *Service) Exec(_ context.Context, req *runtimeapi.ExecRequest) (*runtime
 	if len(req.Cmd) == 0 {
 		return nil, newError(codes.InvalidArgument, "exec: no command specified")
 	}
-	if _, err := s.running(req.ContainerId); err != nil {
+	c, err := s.running(req.ContainerId)
+	if err != nil {
 		return nil, err
 	}
+	s.watchSyscalls(c)
 	return s.streams.GetExec(req)
 }
 

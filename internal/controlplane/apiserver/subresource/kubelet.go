@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -110,27 +111,32 @@ func (k *Kubelet) Close() { k.transports.Clear() }
 
 // Summary reads a node's resource usage and that of its pods.
 func (k *Kubelet) Summary(ctx context.Context, node string) (*statsapi.Summary, error) {
-	u, err := k.urlAt(ctx, node, &url.URL{Path: "/stats/summary", RawQuery: "only_cpu_and_memory=true"})
-	if err != nil {
-		return nil, err
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := k.transport(peer{node: node}).RoundTrip(r)
-	if err != nil {
-		return nil, fmt.Errorf("get stats summary from node %s: %w", node, err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("get stats summary from node %s: %s", node, response.Status)
-	}
 	summary := &statsapi.Summary{}
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxSummaryBytes)).Decode(summary); err != nil {
+	if err := k.GetJSON(ctx, node, &url.URL{Path: "/stats/summary", RawQuery: "only_cpu_and_memory=true"}, maxSummaryBytes, summary); err != nil {
 		return nil, fmt.Errorf("get stats summary from node %s: %w", node, err)
 	}
 	return summary, nil
+}
+
+// GetJSON decodes a node agent's response of at most limit bytes.
+func (k *Kubelet) GetJSON(ctx context.Context, node string, path *url.URL, limit int64, into any) error {
+	u, err := k.urlAt(ctx, node, path)
+	if err != nil {
+		return err
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return err
+	}
+	response, err := k.transport(peer{node: node}).RoundTrip(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return json.NewDecoder(io.LimitReader(response.Body, limit)).Decode(into)
 }
 
 // urlAt returns the full URL for the given path on the node's agent.

@@ -1,0 +1,163 @@
+// Package observed records the API requests that pods are denied, and serves each pod's record of observed failures. The
+// parts of a record are on the pod's node, on the servers, and on the nodes whose ingress policies dropped its packets.
+package observed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
+	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
+	"k8s.io/apiserver/pkg/endpoints/request"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	networkinglisters "k8s.io/client-go/listers/networking/v1"
+
+	"github.com/proa-project/proa/internal/kube/observation"
+)
+
+const (
+	maxNodes      = 64
+	maxReplyBytes = 1 << 20
+	maxGaps       = 8
+	nodeTimeout   = 2 * time.Second
+)
+
+// Handler serves observation.APIPath. All fields are required.
+type Handler struct {
+	Pods       corelisters.PodLister
+	Nodes      corelisters.NodeLister
+	Policies   networkinglisters.NetworkPolicyLister
+	Servers    func() (nodes []string)
+	Authorizer authorizer.UnconditionalAuthorizer
+	// Get decodes a node's JSON response of at most limit bytes.
+	Get func(ctx context.Context, node string, path *url.URL, limit int64, into any) error
+}
+
+// Wrap adds the route to next, which must be behind the authorization filter. A deleted pod is found only with the uid
+// parameter, so that a later namespace of the same name does not inherit its record.
+func (h *Handler) Wrap(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, observation.APIPath) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		info, ok := request.RequestInfoFrom(r.Context())
+		if !ok || info.Verb != "get" || info.APIGroup != "" || info.Resource != "pods" || info.Subresource != "log" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		pod, home := observation.Pod{Namespace: info.Namespace, Name: info.Name, UID: r.URL.Query().Get("uid")}, ""
+		if p, err := h.Pods.Pods(pod.Namespace).Get(pod.Name); err == nil && (pod.UID == "" || pod == observation.PodOf(p)) {
+			pod, home = observation.PodOf(p), p.Spec.NodeName
+		}
+		if pod.UID == "" {
+			http.NotFound(w, r)
+			return
+		}
+		responsewriters.WriteRawJSON(http.StatusOK, h.gather(r.Context(), pod, home), w)
+	})
+}
+
+// gather merges the parts of a record. home is the pod's node, or "" if that is unknown.
+func (h *Handler) gather(ctx context.Context, pod observation.Pod, home string) (merged observation.Record) {
+	servers := h.Servers()
+	first := sets.New(servers...).Insert(home).Delete("")
+	nodes := append(sets.List(first), sets.List(h.otherNodes(home).Difference(first))...)
+	parts, missing := h.query(ctx, pod, nodes[:min(len(nodes), maxNodes)]), len(nodes)
+	for i, part := range parts {
+		if part == nil {
+			continue
+		}
+		missing--
+		merged.Domain = cmp.Or(merged.Domain, part.Domain)
+		for _, seen := range part.Observations {
+			fixed := func() bool { return seen.Kind == observation.Forbidden && h.allowed(ctx, pod.Namespace, seen.Request) }
+			if credible(seen.Kind, nodes[i] == cmp.Or(home, nodes[i]), slices.Contains(servers, nodes[i])) && !fixed() {
+				merged.Add(seen)
+			}
+		}
+		if nodes[i] == home {
+			merged.Gaps, merged.SeccompDefault = part.Gaps[:min(len(part.Gaps), maxGaps)], part.SeccompDefault
+		}
+	}
+	if missing > 0 {
+		because := "they are unreachable, or run an older proa or a kubelet"
+		if len(nodes) > maxNodes {
+			because = fmt.Sprintf("at most %d are queried", maxNodes)
+		}
+		merged.Gaps = append(merged.Gaps, observation.Gap{What: fmt.Sprintf("failures on %d of %d nodes", missing, len(nodes)), Because: because})
+	}
+	return merged
+}
+
+// credible reports whether a node can have made an observation. Above all, a compromised agent must not be able to make
+// a diagnosis recommend a Role.
+func credible(kind observation.Kind, isHome, isServer bool) bool {
+	switch kind {
+	case observation.Forbidden:
+		return isServer
+	case observation.Dropped:
+		return true
+	case observation.Unresolved, observation.Rejected, observation.Syscall, observation.Throttled:
+		return isHome
+	}
+	return false
+}
+
+// otherNodes returns the nodes on which a NetworkPolicy may apply, or all nodes if home is "".
+func (h *Handler) otherNodes(home string) sets.Set[string] {
+	nodes, namespaces := sets.New[string](), sets.New[string]()
+	if home == "" {
+		all, _ := h.Nodes.List(labels.Everything()) // listers do not fail
+		for _, n := range all {
+			nodes.Insert(n.Name)
+		}
+		return nodes
+	}
+	policies, _ := h.Policies.List(labels.Everything())
+	for _, p := range policies {
+		namespaces.Insert(p.Namespace)
+	}
+	for namespace := range namespaces {
+		pods, _ := h.Pods.Pods(namespace).List(labels.Everything())
+		for _, p := range pods {
+			nodes.Insert(p.Spec.NodeName)
+		}
+	}
+	return nodes.Delete("")
+}
+
+// query returns each node's part of a record, or nil for a node that did not respond.
+func (h *Handler) query(ctx context.Context, pod observation.Pod, nodes []string) []*observation.Record {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	path := &url.URL{Path: observation.NodePath, RawQuery: url.Values{"namespace": {pod.Namespace}, "name": {pod.Name}, "uid": {pod.UID}}.Encode()}
+	parts := make([]*observation.Record, len(nodes))
+	var queries sync.WaitGroup
+	for i, node := range nodes {
+		queries.Go(func() {
+			if part := new(observation.Record); !h.isDown(node) && h.Get(ctx, node, path, maxReplyBytes, part) == nil {
+				parts[i] = part
+			}
+		})
+	}
+	queries.Wait()
+	return parts
+}
+
+func (h *Handler) isDown(node string) bool {
+	n, err := h.Nodes.Get(node)
+	return err != nil || slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool {
+		return c.Type == v1.NodeReady && c.Status == v1.ConditionUnknown
+	})
+}
