@@ -30,6 +30,10 @@ func (b *bench) creates(ctx context.Context) ([]Figure, error) {
 
 // createLoad returns the milliseconds that each request took.
 func (b *bench) createLoad(ctx context.Context, client kubernetes.Interface) ([]float64, error) {
+	return b.createLoadFor(ctx, client, createWindow)
+}
+
+func (b *bench) createLoadFor(ctx context.Context, client kubernetes.Interface, window time.Duration) ([]float64, error) {
 	var took [creators][]float64
 	var clients errgroup.Group
 	create := func() error {
@@ -37,7 +41,7 @@ func (b *bench) createLoad(ctx context.Context, client kubernetes.Interface) ([]
 		_, err := client.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, m, metav1.CreateOptions{})
 		return err
 	}
-	deadline := time.Now().Add(createWindow)
+	deadline := time.Now().Add(window)
 	for i := range took {
 		clients.Go(func() (err error) {
 			for err == nil && time.Now().Before(deadline) {

@@ -109,6 +109,7 @@ type part struct {
 
 var parts = []part{
 	{name: "memory", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.memory(ctx) }},
+	{name: "observe", measure: observeOverhead}, // before the first pod
 	{name: "pods", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.oneByOne(ctx, o.rounds) }},
 	{name: "idle", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.idle(ctx) }},
 	{name: "delete", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.deletions(ctx) }},

@@ -115,15 +115,8 @@ func (n *networkBench) prepare(ctx context.Context) error {
 	if err := build(ctx, root, "./test/bench/httpload", n.httpload); err != nil {
 		return err
 	}
-	nodes, err := n.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
+	if err := n.startPods(ctx); err != nil {
 		return err
-	}
-	n.node = &nodes.Items[0]
-	for role, p := range map[string]*benchPod{"client": &n.from, "server": &n.to} {
-		if *p, err = n.startPod(ctx, role); err != nil {
-			return fmt.Errorf("pod for the %s: %w", role, err)
-		}
 	}
 	proxy, err := startKubeProxy(ctx, n.cluster, n.node.Name, n.dir)
 	if err != nil {
@@ -154,6 +147,21 @@ func (n *networkBench) prepare(ctx context.Context) error {
 		}
 		if out, err := r.clients.Command(ctx, n.httpload, "await", r.url(r.web), strconv.Itoa(int(port))).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s\nkube-proxy log tail:\n%s", err, out, proxy.logEnd())
+		}
+	}
+	return nil
+}
+
+// startPods starts the pods of the clients and the servers.
+func (n *networkBench) startPods(ctx context.Context) error {
+	nodes, err := n.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	n.node = &nodes.Items[0]
+	for role, p := range map[string]*benchPod{"client": &n.from, "server": &n.to} {
+		if *p, err = n.startPod(ctx, role); err != nil {
+			return fmt.Errorf("pod for the %s: %w", role, err)
 		}
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/test/cluster"
 )
 
 // networkLaps holds each round's measurements, by route.
@@ -96,8 +98,12 @@ type loadResult struct {
 	Failed         int
 }
 
-func (n *networkBench) load(ctx context.Context, r route, clients, rate int) (result loadResult, err error) {
-	cmd := r.clients.Command(ctx, n.httpload, "load", r.url(r.web), strconv.Itoa(clients), strconv.Itoa(rate), networkWindow.String())
+func (n *networkBench) load(ctx context.Context, r route, clients, rate int) (loadResult, error) {
+	return n.runLoad(ctx, r.clients, "load", r.url(r.web), clients, rate, networkWindow)
+}
+
+func (n *networkBench) runLoad(ctx context.Context, on *cluster.Machine, command, address string, clients, rate int, window time.Duration) (result loadResult, err error) {
+	cmd := on.Command(ctx, n.httpload, command, address, strconv.Itoa(clients), strconv.Itoa(rate), window.String())
 	var failure strings.Builder
 	cmd.Stderr = &failure
 	out, err := cmd.Output()
@@ -108,7 +114,7 @@ func (n *networkBench) load(ctx context.Context, r route, clients, rate int) (re
 		return result, fmt.Errorf("httpload: %w", err)
 	}
 	if result.Failed > 0 {
-		return result, fmt.Errorf("%d requests to %s failed", result.Failed, r.url(r.web))
+		return result, fmt.Errorf("%d requests to %s failed", result.Failed, address)
 	}
 	return result, nil
 }

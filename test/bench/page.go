@@ -49,6 +49,7 @@ var ownSections = map[string]struct{ title, method string }{
 	"cache":   {"The image cache", cacheMethod},
 	"churn":   {"Memory after pod churn", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been restarted."},
 	"nodes":   {"Local nodes", "`proa up --nodes 3` and `proa up` create a cluster alternately. Each time is the median of five."},
+	"observe": {"The cost of observing failures", observeMethod},
 	"push":    {"From a push to new code", pushMethod},
 	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. All pods stay running and ready during the server's restart."},
 	"scale": {"Simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " simulates the nodes on the same host, with its stages node/fast, node/heartbeat-with-lease and pod/fast. Its work\n" +

@@ -17,6 +17,7 @@ import (
 // load describes a number of clients that each send requests sequentially.
 type load struct {
 	address  string
+	dns      bool // send DNS lookups instead of HTTP requests
 	clients  int
 	rate     int // total requests per second; 0 = unlimited
 	duration time.Duration
@@ -43,9 +44,13 @@ func (l load) run(ctx context.Context) (Result, error) {
 	var wg sync.WaitGroup
 	for i := range took {
 		wg.Go(func() {
+			send := func() error { _, err := request(l.address); return err }
+			if l.dns {
+				send = resolver(l.address)
+			}
 			for l.wait(ctx, began, sent.Add(1)) {
 				at := time.Now()
-				if _, err := request(l.address); err != nil {
+				if err := send(); err != nil {
 					failed.Add(1)
 					lastFailure.Store(err.Error())
 					continue

@@ -3,6 +3,7 @@
 //
 //	httpload serve ADDRESS...                    responds with the port of the request, until killed
 //	httpload load ADDRESS CLIENTS RATE DURATION  prints a Result as JSON
+//	httpload dns ADDRESS CLIENTS RATE DURATION   the same for lookups at a cluster's DNS server
 //	httpload await ADDRESS PORT                  prints "ready" after a response, and the time when PORT responds
 package main
 
@@ -23,14 +24,14 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: httpload serve ADDRESS... | load ADDRESS CLIENTS RATE DURATION | await ADDRESS PORT")
+var errUsage = errors.New("usage: httpload serve ADDRESS... | load|dns ADDRESS CLIENTS RATE DURATION | await ADDRESS PORT")
 
 func run(args []string) error {
 	switch {
 	case len(args) > 1 && args[0] == "serve":
 		return serve(args[1:])
-	case len(args) == 5 && args[0] == "load":
-		l := load{address: args[1]}
+	case len(args) == 5 && (args[0] == "load" || args[0] == "dns"):
+		l := load{address: args[1], dns: args[0] == "dns"}
 		var errs [3]error
 		l.clients, errs[0] = strconv.Atoi(args[2])
 		l.rate, errs[1] = strconv.Atoi(args[3])
