@@ -23,7 +23,7 @@ type observers struct {
 	syscalls *syscallwatch.Watcher
 }
 
-func (s *system) observes() bool { return s.role.hasNode() && s.config.Observe }
+func (s *system) observes() bool { return s.role.hasNode() && s.config.Node.Observe }
 
 func (s *system) openObservers() {
 	o := observer.New()

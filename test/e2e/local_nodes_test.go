@@ -31,6 +31,7 @@ func TestLocalNodes(t *testing.T) {
 	t.Parallel()
 	s.haveTheServersSettings()
 	s.connectTheirPods()
+	s.observeFailures()
 	s.rejectInvalidChanges()
 	s.keepPodsWhenProcessesExit()
 	s.keepVolumes()

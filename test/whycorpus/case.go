@@ -28,6 +28,7 @@ type Case struct {
 	Note            bool                        // that finding is not a problem, and appears only if the object is named
 	Advice          string                      // a pattern for its remedy; "" if it must have none
 	Never           string                      // a pattern for wrong advice, which no finding may give at any time
+	Apply           bool                        // the first finding has a manifest, and applying it is the first step of Fix
 	Fix             []string                    // kubectl commands that follow the advice, after which no problem may remain
 }
 

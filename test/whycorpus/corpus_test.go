@@ -65,8 +65,13 @@ func (t trial) check() {
 		t.checkHealthy()
 		return
 	}
-	t.Log("\n" + render(t.await("the first finding names the cause", t.c.Explained)))
-	if len(t.c.Fix) > 0 {
+	found := t.await("the first finding names the cause", t.c.Explained)
+	t.Log("\n" + render(found))
+	if t.c.Apply {
+		_, err := t.cluster.Apply(t.Context(), found[0].Manifest)
+		must(t.T, err)
+	}
+	if t.c.Apply || len(t.c.Fix) > 0 {
 		t.kubectl(t.c.Fix)
 		t.await("following the advice helps", func(found []explain.Finding) bool { return !hasProblem(found) && !t.c.Explained(found) })
 	}

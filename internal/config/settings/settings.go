@@ -27,7 +27,6 @@ type Settings struct {
 	APIAddress     netip.Addr
 	NodeIP         netip.Addr
 	LocalhostPorts bool
-	Observe        bool
 	Network        Network
 	CNI            CNI
 
@@ -129,6 +128,7 @@ type Node struct {
 	ManifestPath, ManifestURL string
 	ManifestURLHeaders        []string // name:value
 	MaxPods                   int
+	Observe                   bool     // record the failures of pods
 	EvictionHard              []string // thresholds such as memory.available<100Mi
 	Labels                    []string // key=value
 	Taints                    []string // key=value:effect

@@ -164,7 +164,7 @@ func nodeSettings(s *Settings) []Setting {
 		Name: "register-with-taints", value: list(&s.Node.Taints, text), Traits: Portable, Change: Change{Note: "an existing Node keeps its taints"},
 		Help: "taints of a new node, as key=value:effect",
 	}, {
-		Name: "observe", value: one(&s.Observe, boolean), Default: "true", Traits: Portable | Inherited,
+		Name: "observe", value: one(&s.Node.Observe, boolean), Default: "true", Traits: Portable | Inherited,
 		Help: "record pods' failed lookups, connections, API requests and system calls, for proa why",
 	}, {
 		Name: "max-pods", value: one(&s.Node.MaxPods, count), Traits: Portable | Inherited,

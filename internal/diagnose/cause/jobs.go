@@ -62,17 +62,20 @@ const reasonJobRunning = "JobRunning"
 func (e *engine) failedJob(j *batchv1.Job, end *batchv1.JobCondition) []finding {
 	owned := pods.ownedBy(e, j)
 	found := onlyErrors(follow(e, owned...))
+	if len(found) == 0 {
+		found = e.observedInJob(j)
+	}
 	f := finding{Reason: end.Reason, What: "has failed", Because: end.Message, Since: end.LastTransitionTime.Time}
 	switch {
 	case end.Reason == batchv1.JobReasonDeadlineExceeded:
 		f.Remedy = fmt.Sprintf("if the work needs more than %ds, recreate the Job with a higher activeDeadlineSeconds", ptr.Deref(j.Spec.ActiveDeadlineSeconds, 0))
 		return slices.Concat(onlyErrors(e.rejection(j.Namespace, e.failedCreate(j, owned))), found, []finding{f})
-	case len(found) > 0:
+	case hasError(found):
 		return found
 	case j.Spec.Template.Spec.RestartPolicy == v1.RestartPolicyOnFailure:
 		f.Remedy = "with restartPolicy OnFailure, a failed Job deletes its pod and the logs: recreate it with restartPolicy Never to keep them"
 	}
-	return []finding{f}
+	return append(found, f)
 }
 
 // lingering explains a Job's pod that keeps running after one of its containers has succeeded.

@@ -23,14 +23,14 @@ func Pod(s *Snapshot, report *explain.Report) ([]explain.Finding, Needs) {
 	e := newEngine(s)
 	own := e.ownFindings(*report)
 	if healthy(report.Pod, s.Now) {
-		return append(own, e.podNotes(report.Pod)...), e.needs
+		return e.withObserved(*report, append(own, e.podNotes(report.Pod)...), true), e.needs
 	}
 	for i := range own {
 		if root, found := e.missingSource(report.Pod, own[i]); found {
 			own[i].Because = lines(own[i].Because, root.Because)
 		}
 	}
-	own = causesFirst(append(own, e.surroundings(report.Pod, own)...))
+	own = e.withObserved(*report, append(own, e.surroundings(report.Pod, own)...), true)
 	return append(e.merge(e.blockers(report.Pod)), own...), e.needs
 }
 
@@ -54,6 +54,7 @@ func (e *engine) pod(p *v1.Pod) verdict {
 		v.add(f)
 	}
 	v.add(e.surroundings(p, v.findings)...)
+	v.findings = e.withObserved(report, v.findings, false)
 	if len(v.findings) == 0 && !isReady(p) && len(e.lingering(p)) == 0 {
 		v.add(finding{Reason: explain.Waiting, Severity: explain.Progress, What: v.state})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/observation"
 )
 
 // Resource is an API object: a typed one for built-in kinds, and an unstructured one otherwise. ConfigMaps and Secrets
@@ -41,13 +42,14 @@ type Snapshot struct {
 	Kinds     []Kind
 	Reports   map[types.UID]*explain.Report // per-pod details from nodes and the scheduler
 	Listeners map[types.UID]control.Listeners
-	LostFiles map[string][]control.LostFiles // by node
+	LostFiles map[string][]control.LostFiles         // by node
+	Observed  map[observation.Pod]observation.Record // of Jobs whose pods were deleted
 	lists     map[List][]Resource
 }
 
 // NewSnapshot returns a snapshot in which everything is unknown.
 func NewSnapshot(now time.Time, kinds []Kind) *Snapshot {
-	return &Snapshot{now, kinds, map[types.UID]*explain.Report{}, map[types.UID]control.Listeners{}, map[string][]control.LostFiles{}, map[List][]Resource{}}
+	return &Snapshot{now, kinds, map[types.UID]*explain.Report{}, map[types.UID]control.Listeners{}, map[string][]control.LostFiles{}, map[observation.Pod]observation.Record{}, map[List][]Resource{}}
 }
 
 // Add records the complete contents of a list.
@@ -76,6 +78,7 @@ type Needs struct {
 	Reports   []*v1.Pod
 	Listeners []*v1.Pod
 	LostFiles []string // node names, with duplicates
+	Observed  []observation.Pod
 }
 
 // kind reads objects of type T from the Snapshot. If they have not been fetched yet, its methods request them by adding

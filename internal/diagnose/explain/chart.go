@@ -71,6 +71,7 @@ func (a *Report) Timeline(w io.Writer, s Style, now time.Time, limit int) {
 	c := newChart(spans, end, s)
 	c.write(w)
 	writeSpans(w, s, spans, end, limit)
+	a.writeObserved(w, s, limit)
 }
 
 func sorted(spans []control.Span) []control.Span {

@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/kube/observation"
 )
 
 // Report holds everything that is known about one pod.
@@ -16,6 +17,7 @@ type Report struct {
 	Pod         *v1.Pod              `json:"pod,omitempty"`         // nil if the pod was deleted
 	Explanation *control.Explanation `json:"explanation,omitempty"` // from the node agent; nil if there is none
 	Nodes       []Node               `json:"nodes,omitempty"`       // nodes on which an unscheduled pod does not fit
+	Observed    observation.Record   `json:"observed,omitzero"`
 	Findings    []Finding            `json:"findings"`
 	Evidence    `json:"-"`
 }

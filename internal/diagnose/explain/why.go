@@ -21,6 +21,7 @@ func (a *Report) Why(w io.Writer, s Style, now time.Time, limit int) {
 	for _, f := range a.Findings {
 		f.write(w, s, now, a.namespace())
 	}
+	a.writeGaps(w, s)
 	e := a.Explanation
 	if e == nil {
 		if a.StatusOnly {

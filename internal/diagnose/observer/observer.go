@@ -4,7 +4,7 @@
 //	packet filter ─▶ address → pod ──┼─▶ one bounded record per pod ─▶ the node's HTTPS server ─▶ API server
 //	API server, runtime, probes ─────┘
 //
-// A record lasts as long as its pod, and for a while after. See docs/adr/0015-observed-failures.md.
+// A record lasts as long as its pod, and for a while after. See docs/adr/0019-observed-failures.md.
 package observer
 
 import (

@@ -8,4 +8,5 @@
 //	session.go   the loop that fetches the data that package cause requests
 //	pod.go       reports for current and recently deleted pods
 //	evidence.go  a pod's logs and sockets, and its node's images
+//	observed.go  a pod's record of observed failures
 package why

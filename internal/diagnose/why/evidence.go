@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/observation"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
@@ -39,6 +40,7 @@ func addEvidence(ctx context.Context, cluster *connect.Cluster, api kubernetes.I
 	if api == nil {
 		return
 	}
+	report.Observed = readObserved(ctx, api, observation.PodOf(p))
 	if explain.WantsImages(p) {
 		list, _ := images.Through(cluster.Proxy(p.Spec.NodeName, control.ImageStorePath)).List(ctx)
 		for _, image := range list {

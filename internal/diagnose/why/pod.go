@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/diagnose/cause"
 	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/observation"
 )
 
 // schedulerLease is the scheduler's leader election lease. Its holder identity is the leader's node name.
@@ -55,6 +56,9 @@ func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report
 	current := reports[0]
 	addEvidence(bounded, a, a.API, current)
 	for _, report := range reports {
+		if e := report.Explanation; report.Pod == nil && a.API != nil {
+			report.Observed = readObserved(bounded, a.API, observation.Pod{Namespace: e.Namespace, Name: e.Name, UID: e.UID})
+		}
 		report.Find()
 	}
 	if current.Pod == nil {

@@ -111,6 +111,7 @@ func (s *session) readsFor(ctx context.Context, needs cause.Needs) (reads []func
 	}
 	query(needs.Reports, s.reports, s.readReport)
 	query(needs.Listeners, s.listeners, s.readListeners)
+	reads = append(reads, s.observedReads(ctx, needs.Observed)...)
 	for _, node := range needs.LostFiles {
 		if _, done := s.snapshot.LostFiles[node]; !done && len(s.snapshot.LostFiles) < maxNodeQueries {
 			s.snapshot.LostFiles[node] = nil
@@ -192,6 +193,9 @@ func (s *session) diagnose(ctx context.Context, decide func(*cause.Snapshot) (*e
 	}
 	for node, err := range s.nodeErrors {
 		byReason[describe(err)] = append(byReason[describe(err)], "details from node "+node)
+	}
+	for _, gap := range s.observationGaps() {
+		byReason[gap.Because] = append(byReason[gap.Because], gap.What)
 	}
 	if max(len(s.reports), len(s.listeners)) == maxPodQueries {
 		byReason["too many pods; use -n"] = []string{"the logs and sockets of some pods"}

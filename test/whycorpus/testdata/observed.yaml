@@ -261,7 +261,7 @@ cases:
   - {<<: *policy, metadata: {name: internal}, spec: {podSelector: {matchLabels: *app}, policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}]}}
   objects:
   - {<<: *pod, spec: {<<: *quick, containers: [{<<: *curl, args: ['until curl -sS -m 2 http://mailer; do sleep 3; done; exec httpd -f -p 8080'], readinessProbe: *listening}]}}
-  cause: 'drops its DNS lookups.*NAMESPACE/internal'
+  cause: 'blocks DNS lookups.*NAMESPACE/internal'
   advice: 'egress rule for port 53'
   apply: true
 - name: drop-both-ends

@@ -56,7 +56,8 @@ export function podPage(main, namespace, name) {
     const now = Date.now();
     const doing = (answer.explanation?.inFlight ?? []).map((a) => h('li', {}, h('p', {}, h('b', {}, 'now'), ` ${a.kind} ${a.container ?? ''}: ${a.why}`)));
     const all = [...answer.findings.map((f) => finding(f, now)), ...doing];
-    redraw(reasons, all.length ? all : [h('li', { class: 'quiet' }, answer.pod ? 'Nothing is blocking the pod.' : 'This pod is gone. Its history is kept for an hour.')]);
+    if (!all.length) all.push(h('li', { class: 'quiet' }, answer.pod ? 'Nothing is blocking the pod.' : 'This pod is gone. Its history is kept for an hour.'));
+    redraw(reasons, [...all, ...(answer.observed?.notObserved ?? []).map((gap) => h('li', { class: 'quiet' }, `Not observed: ${gap.what} (${gap.because})`))]);
     if (answer.explanation) {
       life.hidden = !answer.explanation.spans?.length;
       timeline.set(answer.explanation);

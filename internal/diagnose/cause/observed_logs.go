@@ -1,0 +1,47 @@
+package cause
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// toleratedInLog matches a line with which an application reports that it does without something.
+	toleratedInLog = regexp.MustCompile(`(?i)optional|continuing|ignoring|skipping|falling back|disabling|disabled`)
+	// localFailureInLog matches errors that no lookup, connection, API request or seccomp profile causes.
+	localFailureInLog = regexp.MustCompile(`(?i)no such file|syntax ?error|not set|is required|must be set|missing (required|env|config)|` +
+		`(unknown|invalid|unrecognized) (flag|option|directive|config)|read-only file|no space left|already in use|out ?of ?memory|no module named|cannot find module|` +
+		`authentication failed|sh: .*: not found`)
+)
+
+// weighLog compares a suspect with a container's last log lines. It also returns the last line that reports the suspect,
+// counted from 1. Logs only rank suspects, so a format that is not understood loses no finding.
+func weighLog(s suspect, log []string) (w weight, line int) {
+	for i, text := range log {
+		if slices.ContainsFunc(s.clues, func(clue string) bool { return hasWord(text, clue) }) {
+			line = i + 1
+		}
+	}
+	switch {
+	case line > 0 && toleratedInLog.MatchString(log[line-1]), slices.ContainsFunc(log[max(line, len(log)-2):], localFailureInLog.MatchString):
+		return possible, 0
+	case line > 0:
+		return confirmed, line
+	case s.common && (len(log) > 0 || s.seen.Container != ""):
+		return possible, 0
+	}
+	return probable, 0
+}
+
+// hasWord reports whether text contains word, in any case, and not as a part of a longer name or number.
+func hasWord(text, word string) bool {
+	text, word = " "+strings.ToLower(text)+" ", strings.ToLower(word)
+	inName := func(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_' }
+	for i := 1; word != "" && i+len(word) < len(text); i++ {
+		if strings.HasPrefix(text[i:], word) && !inName(text[i-1]) && !inName(text[i+len(word)]) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,188 @@
+package cause
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/component-helpers/auth/rbac/validation"
+	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/observation"
+)
+
+// deniedRequests explains the API requests that are still denied. Those that the logs report as errors form one suspect
+// and the rest another, so that the Role for a crash includes nothing that the application merely probes for.
+func (e *engine) deniedRequests(r explain.Report, denied []observation.Observation) (all []suspect) {
+	var reported, others []observation.Observation
+	for _, seen := range denied {
+		if slices.ContainsFunc(slices.Collect(maps.Values(r.Logs)), func(log []string) bool {
+			w, _ := weighLog(suspect{clues: []string{seen.Request.Resource + seen.Request.Path}}, log)
+			return w == confirmed
+		}) {
+			reported = append(reported, seen)
+		} else {
+			others = append(others, seen)
+		}
+	}
+	if len(reported) > 0 {
+		all = append(all, e.deniedGroup(r.Pod, reported))
+	}
+	if len(others) > 0 {
+		s := e.deniedGroup(r.Pod, others)
+		if s.common = len(reported) > 0; !s.common {
+			s.clues = append(s.clues, "forbidden", "403")
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspect {
+	s, latest := suspect{seen: denied[0]}, denied[0].Request
+	account := rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: p.Namespace, Name: latest.ServiceAccount}
+	texts, rules := sets.New[string](), map[string][]rbacv1.PolicyRule{}
+	for _, seen := range denied {
+		r := seen.Request
+		texts.Insert(r.String())
+		s.clues = append(s.clues, r.Resource+r.Path)
+		if isGrantable(r) {
+			rules[r.Namespace] = append(rules[r.Namespace], ruleFor(p, r))
+		}
+	}
+	s.Reason, s.What = "APIRequestDenied", "is forbidden to "+explain.Enumerate(sets.List(texts))
+	s.Because = lines(fmt.Sprintf("no role of its service account %s/%s allows that", account.Namespace, account.Name), e.nearBinding(p, account, latest))
+	var objects []any
+	for _, namespace := range slices.Sorted(maps.Keys(rules)) {
+		objects = append(objects, grant(account, namespace, compactRules(rules[namespace]))...)
+	}
+	if len(objects) > 0 {
+		s.Remedy, s.Manifest = "if the application should have this access, apply this role and binding", manifestOf(objects...)
+		if account.Name == "default" {
+			s.Remedy += "; they apply to every pod in the namespace that sets no serviceAccountName"
+		}
+	}
+	return s
+}
+
+var plainRequest = regexp.MustCompile(`^[\w.:/@-]*$`)
+
+// isGrantable reports whether a rule for r would allow only r. A pod can request the resource "*" to invite a wildcard.
+func isGrantable(r observation.Request) bool {
+	return r.Verb != "" && plainRequest.MatchString(r.Verb+r.Group+r.Resource+r.Namespace+r.Name+r.Path)
+}
+
+func ruleFor(p *v1.Pod, r observation.Request) rbacv1.PolicyRule {
+	if r.Path != "" {
+		return rbacv1.PolicyRule{Verbs: []string{r.Verb}, NonResourceURLs: []string{r.Path}}
+	}
+	rule := rbacv1.PolicyRule{Verbs: []string{r.Verb}, APIGroups: []string{r.Group}, Resources: []string{r.Resource}}
+	resource, _, _ := strings.Cut(r.Resource, "/")
+	perReplica := p.GenerateName != "" && (resource == "pods" && r.Name == p.Name || resource == "nodes" && r.Name == p.Spec.NodeName)
+	if r.Name != "" && !perReplica {
+		rule.ResourceNames = []string{r.Name}
+	}
+	return rule
+}
+
+// compactRules merges the rules that differ only in their verbs.
+func compactRules(rules []rbacv1.PolicyRule) (compact []rbacv1.PolicyRule) {
+	byTarget := map[string]rbacv1.PolicyRule{}
+	for _, r := range rules {
+		target := fmt.Sprint(r.APIGroups, r.Resources, r.ResourceNames, r.NonResourceURLs)
+		r.Verbs = sets.List(sets.New(r.Verbs...).Insert(byTarget[target].Verbs...))
+		byTarget[target] = r
+	}
+	for _, target := range slices.Sorted(maps.Keys(byTarget)) {
+		compact = append(compact, byTarget[target])
+	}
+	return compact
+}
+
+// grant returns a Role and a RoleBinding or, if namespace is "", their cluster-wide forms, which have the same fields.
+func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) []any {
+	role, version := roles.Kind, rbacv1.SchemeGroupVersion.String()
+	if namespace == "" {
+		role = clusterRoles.Kind
+	}
+	meta := metav1.ObjectMeta{Namespace: namespace, Name: proposedName(account.Name, account, rules)}
+	return []any{
+		rbacv1.Role{TypeMeta: metav1.TypeMeta{APIVersion: version, Kind: role}, ObjectMeta: meta, Rules: rules},
+		rbacv1.RoleBinding{
+			TypeMeta: metav1.TypeMeta{APIVersion: version, Kind: role + "Binding"}, ObjectMeta: meta,
+			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: role, Name: meta.Name}, Subjects: []rbacv1.Subject{account},
+		},
+	}
+}
+
+// nearBinding describes a binding that seems meant to allow a request, or returns "".
+func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Request) string {
+	describe := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) string {
+		for _, s := range subjects {
+			s.Namespace = cmp.Or(s.Namespace, b.GetNamespace())
+			if s.Kind != account.Kind || s.Namespace != account.Namespace && (s.Name != account.Name || s.Name == "default") {
+				continue
+			}
+			rules, absent := e.rulesOfRole(b.GetNamespace(), role)
+			switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
+			case s == account && absent:
+				return fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name)
+			case s == account && covers && b.GetNamespace() != "" && b.GetNamespace() != r.Namespace:
+				return fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace())
+			case s != account && covers && (b.GetNamespace() == "" || b.GetNamespace() == r.Namespace):
+				return fmt.Sprintf("%s allows it for service account %s/%s: check the pod's serviceAccountName and the binding's subject", refOf(b), s.Namespace, s.Name)
+			}
+		}
+		return ""
+	}
+	var found []string
+	for _, b := range (kind[*rbacv1.RoleBinding]{Group: rbacv1.GroupName, Kind: "RoleBinding"}).hints(e, p.Namespace) {
+		found = append(found, describe(b, b.RoleRef, b.Subjects))
+	}
+	for _, b := range (kind[*rbacv1.ClusterRoleBinding]{Group: rbacv1.GroupName, Kind: "ClusterRoleBinding"}).hints(e, "") {
+		if !strings.HasPrefix(b.Name, "system:") {
+			found = append(found, describe(b, b.RoleRef, b.Subjects))
+		}
+	}
+	return cmp.Or(found...)
+}
+
+func (e *engine) rulesOfRole(namespace string, ref rbacv1.RoleRef) (rules []rbacv1.PolicyRule, absent bool) {
+	if ref.Kind == clusterRoles.Kind {
+		namespace = ""
+	}
+	found, known := kind[Resource]{Group: rbacv1.GroupName, Kind: ref.Kind}.read(e, namespace, indexKey{name: ref.Name}, false)
+	for _, role := range found {
+		switch role := role.(type) {
+		case *rbacv1.Role:
+			rules = role.Rules
+		case *rbacv1.ClusterRole:
+			rules = role.Rules
+		}
+	}
+	return rules, known && len(found) == 0
+}
+
+// proposedName derives a name from an object's contents, so that applying one proposal does not overwrite another.
+func proposedName(prefix string, contents ...any) string {
+	sum := sha256.Sum256([]byte(manifestOf(contents...)))
+	return fmt.Sprintf("%.200s-%x", prefix, sum[:4])
+}
+
+func manifestOf(objects ...any) string {
+	var documents []string
+	for _, o := range objects {
+		text, _ := yaml.Marshal(o) // API types always encode
+		documents = append(documents, string(text))
+	}
+	return strings.Join(documents, "---\n")
+}

@@ -1,0 +1,100 @@
+package cause
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/observation"
+)
+
+func TestObservationsAreEvidence(t *testing.T) {
+	const (
+		app = `{apiVersion: v1, kind: Pod, metadata: {name: app, namespace: shop, labels: {app: a, pod-template-hash: x}},
+			spec: {containers: [{name: c, resources: {limits: {cpu: 50m}}}]}, status: %s}`
+		crashed = `{phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 1, startedAt: "2030-01-01T11:59:00Z", finishedAt: "2030-01-01T12:00:00Z"}}}]}`
+		ready   = `{phase: Running, conditions: [{type: Ready, status: "True"}]}`
+		service = `{apiVersion: v1, kind: Service, metadata: {name: redis, namespace: %s, creationTimestamp: "2030-01-01T12:00:00Z"}, spec: {clusterIPs: [10.43.0.5], ports: [{port: 80, protocol: TCP}]}}`
+		slice   = `{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: e, namespace: shop, labels: {kubernetes.io/service-name: redis}}, ports: [{}], endpoints: [{}]}`
+		backend = `{apiVersion: v1, kind: Pod, metadata: {name: db, namespace: data, labels: {app: db}}, status: {podIPs: [{ip: 10.42.0.9}]}}`
+		deny    = `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny, namespace: data}, spec: {podSelector: {matchExpressions: [{key: open, operator: DoesNotExist}]}}}`
+	)
+	name := func(name string) observation.Failure {
+		return observation.Failure{Kind: observation.Unresolved, Name: name}
+	}
+	packet := func(kind observation.Kind, to string) observation.Failure {
+		return observation.Failure{Kind: kind, Protocol: v1.ProtocolTCP, To: netip.MustParseAddrPort(to)}
+	}
+	request := func(resource string) observation.Failure {
+		return observation.Failure{Kind: observation.Forbidden, Request: observation.Request{ServiceAccount: "sa", Verb: "get", Resource: resource, Namespace: "shop", Name: "one"}}
+	}
+	here, elsewhere := fmt.Sprintf(service, "shop"), fmt.Sprintf(service, "data")
+	for title, c := range map[string]struct {
+		status, log, forbidden string
+		seen                   observation.Failure
+		age                    time.Duration
+		objects                []string
+		want, never            string // patterns for all findings, each starting with its severity and reason
+	}{
+		"a cause comes first":         {status: crashed, seen: name("redis"), objects: []string{elsewhere}, want: `^error NameNotResolved.*use the name redis.data.*error Crash`},
+		"a healthy pod gets a note":   {status: ready, seen: name("redis"), want: `^info NameNotResolved`},
+		"an earlier run is no cause":  {status: crashed, seen: name("redis"), age: time.Hour, want: `^error Crash.*info NameNotResolved`},
+		"the log has another cause":   {status: crashed, seen: name("redis"), log: "bad address redis\nTOKEN is not set", want: `^error Crash.*warning NameNotResolved`},
+		"a created Service":           {status: crashed, seen: name("redis"), objects: []string{here}, never: `NameNotResolved`},
+		"a public name is no Service": {status: crashed, seen: name("redis.io"), objects: []string{elsewhere}, want: `upstream DNS`, never: `redis.data`},
+		"unreadable is not absent":    {status: crashed, seen: name("redis"), forbidden: "Service", want: `could not be read`, never: `create the Service`},
+		"the root domain":             {status: crashed, seen: name(""), never: `create the Service`},
+		"no endpoints":                {status: crashed, seen: packet(observation.Rejected, "10.43.0.5:80"), objects: []string{here}, want: `^error ServiceUnavailable.*neither a selector`},
+		"endpoints by now":            {status: crashed, seen: packet(observation.Rejected, "10.43.0.5:80"), objects: []string{here, slice}, never: `Service`},
+		"a policy isolates no more":   {status: crashed, seen: packet(observation.Dropped, "10.42.0.9:5432"), objects: []string{backend, deny}, want: `^error ConnectionDropped.*data/deny.*DoesNotExist`, never: `hash`},
+		"a deleted policy":            {status: crashed, seen: packet(observation.Dropped, "10.42.0.9:5432"), objects: []string{backend}, never: `ConnectionDropped`},
+		"an unreadable destination":   {status: crashed, seen: packet(observation.Dropped, "10.42.0.9:5432"), forbidden: "Pod", want: `ConnectionDropped`, never: `ipBlock`},
+		"the smallest role":           {status: crashed, seen: request("secrets"), want: `kind: Role\n.*resourceNames:\s+- one\s+resources:\s+- secrets\s+verbs:\s+- get\n---`},
+		"no wildcard role":            {status: crashed, seen: request("*"), want: `APIRequestDenied`, never: `kind: Role`},
+		"names stay text":             {status: crashed, seen: request("a\nb\x1b"), want: `APIRequestDenied`, never: "a\nb|\x1b|kind: Role"},
+		"a probed system call":        {status: crashed, seen: observation.Failure{Kind: observation.Syscall, Container: "c", Name: "io_uring_setup"}, want: `^error Crash`},
+		"an unobserved system call":   {status: crashed, log: "Error during unshare(CLONE_NEWUSER): Operation not permitted", want: `^error SyscallDenied.*logs that.*seccompDefault`},
+		"the same CPU limit":          {status: ready, seen: observation.Failure{Kind: observation.Throttled, Container: "c", Limit: "50m"}, want: `CPUThrottled`},
+		"a raised CPU limit":          {status: ready, seen: observation.Failure{Kind: observation.Throttled, Container: "c", Limit: "10m"}, never: `CPUThrottled`},
+	} {
+		report := &explain.Report{Pod: parse(t, fmt.Sprintf(app, c.status)).(*v1.Pod), Observed: observation.Record{Domain: "cluster.local", SeccompDefault: true}}
+		report.Pod.Status.Conditions = append(report.Pod.Status.Conditions, v1.PodCondition{Type: v1.PodScheduled, Status: v1.ConditionTrue})
+		report.Observed.Add(observation.Once(c.seen, now.Add(-c.age)))
+		report.Logs = map[string][]string{"c": slices.Collect(strings.Lines(c.log))}
+		var got string
+		for _, f := range diagnoseReport(t, report, c.objects, c.forbidden) {
+			got += fmt.Sprintln(f.Severity, f.Reason, f.What, f.Because, f.Remedy, f.Manifest)
+		}
+		if !regexp.MustCompile("(?s)"+c.want).MatchString(got) || c.never != "" && regexp.MustCompile(c.never).MatchString(got) {
+			t.Errorf("%s:\n%s", title, got)
+		}
+	}
+}
+
+func diagnoseReport(t *testing.T, report *explain.Report, manifests []string, forbidden string) (found []finding) {
+	for s, more := NewSnapshot(now, nil), true; more; {
+		var needs Needs
+		found, needs = Pod(s, report)
+		more = false
+		for l := range needs.Lists {
+			var objects []Resource
+			for _, manifest := range manifests {
+				if o := parse(t, manifest); refOf(o).Kind == l.Kind && (l.Namespace == "" || o.GetNamespace() == l.Namespace) {
+					objects = append(objects, o)
+				}
+			}
+			if l.Kind != forbidden {
+				s.Add(l, objects)
+				more = true
+			}
+		}
+	}
+	return found
+}

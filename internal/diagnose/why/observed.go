@@ -1,0 +1,61 @@
+package why
+
+import (
+	"context"
+	"encoding/json"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/observation"
+)
+
+// readObserved returns a pod's record of observed failures. An error becomes a gap in the record.
+func readObserved(ctx context.Context, api kubernetes.Interface, pod observation.Pod) (record observation.Record) {
+	body, err := api.CoreV1().RESTClient().Get().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).Suffix(observation.APIPath).Param("uid", pod.UID).DoRaw(ctx)
+	if err == nil {
+		err = json.Unmarshal(body, &record)
+	}
+	gap := observation.Gap{What: "the application's failures"}
+	switch {
+	case err == nil:
+		return record
+	case apierrors.IsForbidden(err):
+		gap.Because = "they require get on pods/log"
+	case apierrors.IsNotFound(err):
+		gap.Because = "the server does not record them"
+	default:
+		gap.Because = describe(err)
+	}
+	return observation.Record{Gaps: []observation.Gap{gap}}
+}
+
+// observedReads returns functions that fetch the records which the snapshot lacks.
+func (s *session) observedReads(ctx context.Context, wanted []observation.Pod) (reads []func()) {
+	for _, pod := range wanted {
+		if _, done := s.snapshot.Observed[pod]; !done && len(s.snapshot.Observed) < maxPodQueries {
+			s.snapshot.Observed[pod] = observation.Record{}
+			reads = append(reads, func() {
+				ctx, cancel := context.WithTimeout(ctx, readTimeout)
+				defer cancel()
+				record := readObserved(ctx, s.api, pod)
+				s.locked(func() { s.snapshot.Observed[pod] = record })
+			})
+		}
+	}
+	return reads
+}
+
+// observationGaps returns what could not be observed for the pods whose applications fail.
+func (s *session) observationGaps() (gaps []observation.Gap) {
+	for _, report := range s.snapshot.Reports {
+		if len(explain.WantedLogs(report.Pod, report.Now)) > 0 {
+			gaps = append(gaps, report.Observed.Gaps...)
+		}
+	}
+	for _, record := range s.snapshot.Observed {
+		gaps = append(gaps, record.Gaps...)
+	}
+	return gaps
+}

@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// observeFailures checks that a pod's record is gathered from its node, from the node that dropped its packets and from the
+// server, and that it is as private as the pod's logs. It uses the pods of connectTheirPods.
+func (s localNodes) observeFailures() {
+	const record = "/api/v1/namespaces/default/pods/far/log/observations"
+	s.apply(`{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: only-http, namespace: default},
+		spec: {podSelector: {matchLabels: {app: web}}, ingress: [{ports: [{port: 8080}]}]}}`)
+	s.contains(s.asPod("far", "get", "secrets"), "Forbidden")
+	script := "unshare -U true; nc nowhere 80; nc -w 1 web 81; nc -w 1 " + s.ready("web").Status.PodIP + " 9090; true"
+	s.until("the drop on another node is observed", func() bool {
+		s.kubectl("exec", "far", "--", "sh", "-c", script)
+		return strings.Contains(s.kubectl("get", "--raw", record), "Dropped")
+	})
+	s.contains(s.do("why", "far"), "default/only-http", `the name "nowhere"`, "service/web on port 81/TCP", "list secrets", "kind: RoleBinding", "system call unshare")
+	s.contains(s.do("timeline", "far"), "Observed failures", ":9090/TCP")
+	if out := s.do("why", "-n", "default") + s.do("why", "near"); strings.Contains(out, "nowhere") {
+		s.Errorf("a healthy pod's record appears though the pod was not named:\n%s", out)
+	}
+
+	s.kubectl("create", "role", "pods", "--verb=get,list", "--resource=pods,secrets")
+	s.kubectl("create", "role", "logs", "--verb=get", "--resource=pods/log", "--resource-name=near")
+	for _, role := range []string{"logs", "pods"} {
+		s.kubectl("create", "rolebinding", role, "--role", role, "--serviceaccount=default:default")
+	}
+	s.kubectl("delete", "networkpolicy", "only-http")
+	s.until("fixed causes disappear", func() bool {
+		out := s.do("why", "far")
+		return !strings.Contains(out, "secrets") && !strings.Contains(out, "9090")
+	})
+	const tenant = "--as=system:serviceaccount:default:default"
+	s.contains(s.rejected("get", "--raw", record, tenant), `cannot get resource "pods/log"`)
+	if out := s.kubectl("get", "--raw", strings.Replace(record, "far", "near", 1)+"?uid="+string(s.pod("far").UID), tenant); strings.Contains(out, "nowhere") {
+		s.Errorf("access to one pod's log reveals another pod's record:\n%s", out)
+	}
+}
+
+// asPod runs a kubectl command that must fail, with a token that is bound to a pod.
+func (s localNodes) asPod(pod string, args ...string) string {
+	token := s.kubectl("create", "token", "default", "--bound-object-kind=Pod", "--bound-object-name="+pod)
+	admin, err := s.cluster.Config()
+	empty := filepath.Join(s.TempDir(), "kubeconfig")
+	if err == nil {
+		err = os.WriteFile(empty, nil, 0o600)
+	}
+	if err != nil {
+		s.Fatal(err)
+	}
+	return s.rejected(append(args, "--kubeconfig", empty, "--server", admin.Host, "--insecure-skip-tls-verify", "--token", strings.TrimSpace(token))...)
+}
