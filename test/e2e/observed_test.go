@@ -19,7 +19,10 @@ func (s localNodes) observeFailures() {
 		return strings.Contains(s.kubectl("get", "--raw", record), "Dropped")
 	})
 	s.contains(s.do("why", "far"), "default/only-http", `the name "nowhere"`, "service/web on port 81/TCP", "list secrets", "kind: RoleBinding", "system call unshare")
-	s.contains(s.do("timeline", "far"), "Observed failures", ":9090/TCP")
+	timeline := s.do("timeline", "far")
+	if s.contains(timeline, "Observed failures", ":9090/TCP"); strings.Count(timeline, "seccomp denied") != 1 {
+		s.Errorf("the runtime's own system calls are attributed to the container:\n%s", timeline)
+	}
 	if out := s.do("why", "-n", "default") + s.do("why", "near"); strings.Contains(out, "nowhere") {
 		s.Errorf("a healthy pod's record appears though the pod was not named:\n%s", out)
 	}

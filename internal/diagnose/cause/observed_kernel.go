@@ -29,7 +29,7 @@ func throttled(p *v1.Pod, f observation.Failure) *suspect {
 // privilegedSyscalls lists the system calls that would also fail without seccomp, by the capability that they need. The
 // default profile allows them to a container that has it.
 var privilegedSyscalls = map[string][]string{
-	"SYS_ADMIN":       {"mount", "umount2", "fsopen", "fsconfig", "fsmount", "fspick", "move_mount", "mount_setattr", "open_tree", "sethostname", "setdomainname", "setns", "quotactl", "fanotify_init"},
+	"SYS_ADMIN":       {"mount", "umount2", "fsopen", "fsconfig", "fsmount", "fspick", "move_mount", "mount_setattr", "sethostname", "setdomainname", "setns", "quotactl", "fanotify_init"},
 	"BPF":             {"bpf"},
 	"DAC_READ_SEARCH": {"open_by_handle_at"},
 	"PERFMON":         {"perf_event_open"},

@@ -59,7 +59,7 @@ func (s *Service) startContainer(ctx context.Context, c *container) error {
 	if !ready {
 		return newError(codes.FailedPrecondition, "start container %s: pod sandbox %s is not ready", c.id, c.sandbox.id)
 	}
-	s.watchSyscalls(c)
+	startFailed := s.watchSyscalls(c, true)
 	st, err := s.cfg.Keeper.Start(ctx, c.id)
 	if err == nil {
 		s.updateContainerStatus(st)
@@ -75,6 +75,7 @@ func (s *Service) startContainer(ctx context.Context, c *container) error {
 	}
 	var start *keeper.StartError
 	if errors.As(err, &start) {
+		startFailed()
 		return newError(codes.Unknown, "%w", start)
 	}
 	return wrap(err, "start container %s", c.id)

@@ -67,7 +67,7 @@ func (s *Service) Exec(_ context.Context, req *runtimeapi.ExecRequest) (*runtime
 	if err != nil {
 		return nil, err
 	}
-	s.watchSyscalls(c)
+	s.watchSyscalls(c, false)
 	return s.streams.GetExec(req)
 }
 

@@ -10,16 +10,17 @@ import (
 
 // watchSyscalls has the denials of the default seccomp profile recorded for a container. Other runtime handlers are left
 // out, because a sandboxed runtime's system calls are not the container's.
-func (s *Service) watchSyscalls(c *container) {
+func (s *Service) watchSyscalls(c *container, starting bool) (startFailed func()) {
 	s.mu.Lock()
 	r, pod, handler := c.record, c.sandbox.config().GetMetadata(), c.sandbox.record.Handler
 	s.mu.Unlock()
 	confined := spec.SeccompProfile(r.Config).ProfileType == runtimeapi.SecurityProfile_RuntimeDefault && !r.Config.GetLinux().GetSecurityContext().GetPrivileged()
 	if s.cfg.Syscalls == nil || !confined || handler != "" || r.Process == nil || r.Process.Capabilities == nil {
-		return
+		return func() {}
 	}
 	s.cfg.Syscalls.Watch(syscallwatch.Container{
 		Pod:  observation.Pod{Namespace: pod.GetNamespace(), Name: pod.GetName(), UID: pod.GetUid()},
-		Name: r.Config.GetMetadata().GetName(), Cgroup: r.Cgroup, Process: r.Process,
+		Name: r.Config.GetMetadata().GetName(), Cgroup: r.Cgroup, Process: r.Process, Starting: starting,
 	})
+	return func() { s.cfg.Syscalls.Abandon(r.Cgroup) }
 }

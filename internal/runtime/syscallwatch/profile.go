@@ -9,7 +9,7 @@ import (
 )
 
 // restricted names the system calls that the default profile can deny, apart from obsolete ones. It leaves out socket,
-// whose EPERM nearly always means a missing CAP_NET_RAW.
+// whose EPERM nearly always means a missing CAP_NET_RAW, and open_tree, which libcontainer tries in every exec.
 var restricted = map[int]string{
 	unix.SYS_ACCT: "acct", unix.SYS_ADD_KEY: "add_key", unix.SYS_BPF: "bpf", unix.SYS_CHROOT: "chroot",
 	unix.SYS_CLOCK_SETTIME: "clock_settime", unix.SYS_CLONE: "clone", unix.SYS_DELETE_MODULE: "delete_module", unix.SYS_FANOTIFY_INIT: "fanotify_init",
@@ -18,7 +18,7 @@ var restricted = map[int]string{
 	unix.SYS_IO_URING_REGISTER: "io_uring_register", unix.SYS_IO_URING_SETUP: "io_uring_setup", unix.SYS_KCMP: "kcmp", unix.SYS_KEXEC_LOAD: "kexec_load",
 	unix.SYS_KEYCTL: "keyctl", unix.SYS_MBIND: "mbind", unix.SYS_MIGRATE_PAGES: "migrate_pages", unix.SYS_MOUNT: "mount",
 	unix.SYS_MOUNT_SETATTR: "mount_setattr", unix.SYS_MOVE_MOUNT: "move_mount", unix.SYS_MOVE_PAGES: "move_pages", unix.SYS_OPEN_BY_HANDLE_AT: "open_by_handle_at",
-	unix.SYS_OPEN_TREE: "open_tree", unix.SYS_PERF_EVENT_OPEN: "perf_event_open", unix.SYS_PERSONALITY: "personality", unix.SYS_PIDFD_GETFD: "pidfd_getfd",
+	unix.SYS_PERF_EVENT_OPEN: "perf_event_open", unix.SYS_PERSONALITY: "personality", unix.SYS_PIDFD_GETFD: "pidfd_getfd",
 	unix.SYS_PIVOT_ROOT: "pivot_root", unix.SYS_PROCESS_MADVISE: "process_madvise", unix.SYS_QUOTACTL: "quotactl", unix.SYS_REBOOT: "reboot",
 	unix.SYS_REQUEST_KEY: "request_key", unix.SYS_SET_MEMPOLICY: "set_mempolicy", unix.SYS_SETDOMAINNAME: "setdomainname", unix.SYS_SETHOSTNAME: "sethostname",
 	unix.SYS_SETNS: "setns", unix.SYS_SETTIMEOFDAY: "settimeofday", unix.SYS_SWAPOFF: "swapoff", unix.SYS_SWAPON: "swapon",

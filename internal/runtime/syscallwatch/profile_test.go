@@ -23,7 +23,7 @@ func TestOnlyCallsThatTheProfileDeniesAreReported(t *testing.T) {
 }
 
 func TestAContainerThatCannotBeWatchedIsAGap(t *testing.T) {
-	w := New(nil)
+	w := &Watcher{} // as without cgroup v2
 	w.Watch(Container{Cgroup: "/no/such/cgroup"})
 	if gaps := w.Poll(); len(gaps) != 1 {
 		t.Errorf("gaps: %v", gaps)

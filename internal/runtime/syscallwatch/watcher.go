@@ -8,7 +8,9 @@ package syscallwatch
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -27,10 +29,11 @@ const (
 
 // Container is a container under the default seccomp profile.
 type Container struct {
-	Pod     observation.Pod
-	Name    string
-	Cgroup  string         // path in the cgroup hierarchy
-	Process *specs.Process // its capabilities determine the profile
+	Pod      observation.Pod
+	Name     string
+	Cgroup   string         // path in the cgroup hierarchy
+	Process  *specs.Process // its capabilities determine the profile
+	Starting bool
 }
 
 type watched struct {
@@ -42,6 +45,7 @@ type watched struct {
 // Watcher watches containers. It is safe for concurrent use.
 type Watcher struct {
 	record observation.Recorder
+	root   string // see unifiedRoot
 
 	mu         sync.Mutex
 	tracer     *tracer // nil while detached
@@ -50,23 +54,38 @@ type Watcher struct {
 	containers map[uint64]*watched // by cgroup ID
 }
 
-// New returns a Watcher that has not touched the kernel yet.
+// New returns a Watcher that is not attached yet.
 func New(record observation.Recorder) *Watcher {
-	return &Watcher{record: record, containers: map[uint64]*watched{}}
+	return &Watcher{record: record, root: unifiedRoot(), containers: map[uint64]*watched{}}
 }
 
-// Watch starts or extends the Window of a container, whose cgroup must exist. Poll reports a failure.
+// Watch starts or extends the Window of a container. Poll reports a failure.
 func (w *Watcher) Watch(c Container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.err = w.watch(c)
 }
 
-func (w *Watcher) watch(c Container) error {
-	id, err := cgroupID(c.Cgroup)
-	if err == nil && w.tracer == nil {
-		w.tracer, err = attach()
+// Abandon removes the cgroup that Watch may have created for a container that then failed to start.
+func (w *Watcher) Abandon(cgroup string) {
+	if w.root != "" {
+		_ = unix.Rmdir(filepath.Join(w.root, cgroup)) // usually the keeper has removed it
 	}
+}
+
+func (w *Watcher) watch(c Container) (err error) {
+	if w.root == "" {
+		return errors.New("the host has no cgroup v2 mount")
+	}
+	if w.tracer == nil {
+		if w.tracer, err = attach(); err != nil {
+			return err
+		}
+	}
+	if c.Starting { // the keeper creates the cgroup concurrently, and its ID is needed before the command runs
+		_ = os.MkdirAll(filepath.Join(w.root, c.Cgroup), 0o755) // cgroupID reports a failure
+	}
+	id, err := w.cgroupID(c.Cgroup)
 	if err != nil {
 		return err
 	}
@@ -81,14 +100,22 @@ func (w *Watcher) watch(c Container) error {
 	return nil
 }
 
-// cgroupID returns the ID of a cgroup in the v2 hierarchy, which most cgroup v1 hosts also mount.
-func cgroupID(path string) (uint64, error) {
+// unifiedRoot returns the mount point of the cgroup v2 hierarchy, which most cgroup v1 hosts also have, or "".
+func unifiedRoot() string {
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
-		if st := new(unix.Stat_t); unix.Stat(filepath.Join(root, path), st) == nil {
-			return st.Ino, nil
+		if st := new(unix.Statfs_t); unix.Statfs(root, st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC {
+			return root
 		}
 	}
-	return 0, errors.New("containers have no cgroup v2")
+	return ""
+}
+
+func (w *Watcher) cgroupID(path string) (uint64, error) {
+	var st unix.Stat_t
+	if err := unix.Stat(filepath.Join(w.root, path), &st); err != nil {
+		return 0, fmt.Errorf("find a container's cgroup: %w", err)
+	}
+	return st.Ino, nil
 }
 
 // Poll records the denials since the last call, and returns a gap if containers cannot be watched.
@@ -97,7 +124,7 @@ func (w *Watcher) Poll() []observation.Gap {
 	defer w.mu.Unlock()
 	now := time.Now()
 	for id, c := range w.containers {
-		_, removed := cgroupID(c.Cgroup) // check first, so that the last read is complete
+		_, removed := w.cgroupID(c.Cgroup) // check first, so that the last read is complete
 		var counts counters
 		if w.tracer.counts.Lookup(id, &counts) == nil && counts != c.reported {
 			for name, count := range denials(c.Process, &c.reported, &counts) {
