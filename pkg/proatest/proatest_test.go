@@ -62,7 +62,13 @@ func TestPod(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("pods take root")
 	}
-	c := proatest.Start(t)
+	var report strings.Builder
+	t.Cleanup(func() {
+		if !strings.Contains(report.String(), "system call unshare") {
+			t.Errorf("the report of a failed test lacks the observed failure:\n%s", &report)
+		}
+	})
+	c := proatest.Start(failedTest{t, &report})
 	c.ImageFromGo("hello:test", "./testdata/hello")
 	c.Apply(fstest.MapFS{"pod.yaml": {Data: []byte(`{apiVersion: v1, kind: Pod, metadata: {name: hello}, spec: {restartPolicy: Never, containers: [{name: hello, image: "hello:test"}]}}`)}})
 	pods := clientOf(t, c.Config()).CoreV1().Pods(c.Namespace())

@@ -1,6 +1,12 @@
-// Command hello is the entrypoint of a test image.
+// Command hello is the entrypoint of a test image. It also makes a system call that the default seccomp profile denies.
 package main
 
-import "fmt"
+import (
+	"fmt"
+	"syscall"
+)
 
-func main() { fmt.Println("hello") }
+func main() {
+	_ = syscall.Unshare(syscall.CLONE_NEWUSER)
+	fmt.Println("hello")
+}
