@@ -2,7 +2,11 @@
 # The GitHub Action's only step; action.yml describes its inputs.
 set -euo pipefail
 
+for input in INPUT_{CONFIG,KUBECONFIG,NODE_IMAGE,CLUSTER_NAME,WAIT,VERBOSITY,KUBECTL_VERSION,INSTALL_ONLY,REGISTRY,IGNORE_FAILED_CLEAN,CLOUD_PROVIDER}; do
+  [ -z "${!input:-}" ] || AS_KIND=true
+done
 version=${INPUT_VERSION:-}
+[ -z "${AS_KIND:-}" ] || version= # the input is kind's version then
 if [[ -z $version && ${ACTION_REF:-} =~ ^v[0-9]+\.[0-9]+\.[0-9]+ ]]; then
   version=$ACTION_REF
 fi
@@ -12,6 +16,8 @@ PROA_VERSION=$version PROA_BASE_URL=${INPUT_BASE_URL:-} "$(dirname "$0")/../inst
 if [[ ${RUNNER_ENVIRONMENT:-} == github-hosted ]]; then
   export PROA_TRUSTED_UIDS=${PROA_TRUSTED_UIDS-all}
 fi
+[ -z "${AS_KIND:-}" ] || exec "$(dirname "$0")/action-kind.sh"
+
 sudo=()
 [ "$(id -u)" = 0 ] || sudo=(sudo "--preserve-env=PROA_TRUSTED_UIDS,HTTP_PROXY,HTTPS_PROXY,NO_PROXY,http_proxy,https_proxy,no_proxy")
 read -r -d '' -a args <<<"${INPUT_ARGS:-}" || true # without a NUL, read reports the end of its input

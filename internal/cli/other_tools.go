@@ -14,7 +14,7 @@ import (
 // commands are not accepted as aliases: their flags and default clusters differ, so an alias could delete the wrong
 // cluster.
 var equivalents = []struct{ commands, advice string }{
-	{"create cluster, cluster create, cluster start, init", "`proa up [--name NAME] [-f proa.yaml]` creates or starts a cluster"},
+	{"create cluster, cluster create, cluster start, init", "`proa up [--name NAME] [-f proa.yaml]` creates or starts a cluster, and `proa kind` takes kind's commands"},
 	{"delete cluster, delete clusters, cluster delete, destroy, rm, remove, purge", "`proa down --purge [--name NAME]` deletes a cluster"},
 	{"delete", "`proa down --purge [--name NAME]` deletes a cluster, and `proa kubectl delete` an object"},
 	{"cluster stop, pause", "`proa down [--name NAME]` stops a cluster"},

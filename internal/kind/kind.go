@@ -26,10 +26,11 @@ const (
 	// release is the version of kind whose command line and file this package accepts.
 	release = "0.33.0"
 
-	nameEnv    = "KIND_CLUSTER_NAME"
-	versionEnv = "PROA_KIND_VERSION" // replaces release, for scripts that insist on one
-	modeEnv    = "PROA_KIND_MODE"    // selects a Mode
-	argsEnv    = "PROA_KIND_ARGS"    // further flags for `proa up`
+	nameEnv     = "KIND_CLUSTER_NAME"
+	providerEnv = "KIND_EXPERIMENTAL_PROVIDER"
+	versionEnv  = "PROA_KIND_VERSION" // replaces release, for scripts that insist on one
+	modeEnv     = "PROA_KIND_MODE"    // selects a Mode
+	argsEnv     = "PROA_KIND_ARGS"    // further flags for `proa up`
 )
 
 // Host is the environment of a command.

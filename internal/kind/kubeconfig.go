@@ -69,10 +69,15 @@ func (c *cluster) server(internal bool) string {
 
 // kubeconfig returns an administrator's kubeconfig whose entries have kind's names.
 func (c *cluster) kubeconfig(ctx context.Context, internal bool) (*clientcmdapi.Config, error) {
-	text, err := output(c.command(ctx, "kubeconfig", "--name", "kubernetes-admin", "--server", c.server(internal)))
+	text, err := output(c.command(ctx, "kubeconfig", "--server", c.server(internal)))
 	if err != nil {
 		return nil, err
 	}
+	return c.renamed(text)
+}
+
+// renamed returns the current context of a kubeconfig that proa has printed, with kind's names.
+func (c *cluster) renamed(text []byte) (*clientcmdapi.Config, error) {
 	issued, err := clientcmd.Load(text)
 	if err == nil {
 		err = clientcmdapi.MinifyConfig(issued) // checks the current context
@@ -86,7 +91,9 @@ func (c *cluster) kubeconfig(ctx context.Context, internal bool) (*clientcmdapi.
 		server.TLSServerName = "" // some clients lack the field
 	}
 	mark, err := json.Marshal(map[string]string{"data-dir": c.DataDir})
-	server.Extensions = map[string]runtime.Object{extension: &runtime.Unknown{Raw: mark, ContentType: runtime.ContentTypeJSON}}
+	if server.Extensions[extension] == nil {
+		server.Extensions = map[string]runtime.Object{extension: &runtime.Unknown{Raw: mark, ContentType: runtime.ContentTypeJSON}}
+	}
 	config, name := clientcmdapi.NewConfig(), translate.Prefix+c.kindName
 	config.Clusters[name], config.AuthInfos[name] = server, issued.AuthInfos[current.AuthInfo]
 	config.Contexts[name], config.CurrentContext = &clientcmdapi.Context{Cluster: name, AuthInfo: name}, name
@@ -110,7 +117,11 @@ func (h Host) exportKubeconfig(ctx context.Context, name, explicit string, inter
 	if err != nil {
 		return err
 	}
-	err = edit(ctx, kubeconfigFiles(explicit).GetDefaultFilename(), func(config *clientcmdapi.Config) {
+	return h.addContext(ctx, own, explicit)
+}
+
+func (h Host) addContext(ctx context.Context, own *clientcmdapi.Config, explicit string) error {
+	err := edit(ctx, kubeconfigFiles(explicit).GetDefaultFilename(), func(config *clientcmdapi.Config) {
 		if old := config.Clusters[own.CurrentContext]; old != nil && old.Extensions[extension] == nil {
 			h.log("WARNING: replacing the context %s of another cluster; kind's own `kind export kubeconfig` restores it", own.CurrentContext)
 		}
@@ -125,7 +136,7 @@ func (h Host) exportKubeconfig(ctx context.Context, name, explicit string, inter
 	return err
 }
 
-// removeContext removes the entries that exportKubeconfig has added.
+// removeContext removes the entries that addContext has added.
 func removeContext(ctx context.Context, name, explicit string) (failed error) {
 	for _, path := range kubeconfigFiles(explicit).GetLoadingPrecedence() {
 		config, err := readKubeconfig(path)

@@ -56,7 +56,7 @@ func (h Host) newLoad(cmd *cobra.Command, noOperands string, load func(*cluster,
 // loadImage reads the image in this process, because sudo would drop the caller's PATH and Docker settings.
 func (c *cluster) loadImage(ctx context.Context, name string) error {
 	engines := []engine.Engine{{Binary: "docker"}, {Binary: "podman"}}
-	if os.Getenv("KIND_EXPERIMENTAL_PROVIDER") == "podman" {
+	if os.Getenv(providerEnv) == "podman" {
 		slices.Reverse(engines)
 	}
 	image, err := engine.Find(ctx, engines, name)

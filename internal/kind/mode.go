@@ -25,7 +25,20 @@ const (
 	Docker   Mode = "docker"
 )
 
-var modePhrases = map[Mode]string{Root: "as root", Sudo: "as root through sudo", Rootless: "in rootless mode", Docker: "in a container (--driver docker)"}
+var modePhrases = map[Mode]string{Root: "as root", Sudo: "as root through sudo", Rootless: "in rootless mode", Docker: "in a container"}
+
+// driver returns the value of --driver. Like kind, it falls back to podman.
+func (m Mode) driver() string {
+	_, noDocker := exec.LookPath("docker")
+	_, noPodman := exec.LookPath("podman")
+	switch {
+	case m != Docker:
+		return "host"
+	case os.Getenv(providerEnv) == "podman" || noDocker != nil && noPodman == nil:
+		return "podman"
+	}
+	return "docker"
+}
 
 // chooseMode returns the first mode that works, and why the earlier ones do not.
 func (h Host) chooseMode(ctx context.Context) (mode Mode, reasons []string, err error) {
@@ -77,7 +90,7 @@ func (h Host) proa(ctx context.Context, mode Mode, args ...string) *exec.Cmd {
 	if mode != Sudo {
 		cmd.Args[0] = "proa" // the file may be called kind
 	}
-	cmd.Env = append(os.Environ(), "PROA_CLUSTER=")
+	cmd.Env = append(os.Environ(), "PROA_CLUSTER=", "PROA_DRIVER=")
 	cmd.WaitDelay, cmd.Cancel = stopTimeout, func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	return cmd
 }

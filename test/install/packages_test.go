@@ -57,3 +57,15 @@ func TestActionStartsAClusterForLaterSteps(t *testing.T) {
 	host.expect(t, "condition met", step+firstPod("proa kubectl"))
 	host.expect(t, "^kubeconfig=/home/user/temp/proa.kubeconfig\n$", "cat output")
 }
+
+func TestActionTakesTheInputsOfKindAction(t *testing.T) {
+	s := newSite(t)
+	host := s.cleanHost(t)
+	const inputs = `RUNNER_TEMP=$PWD GITHUB_ENV=$PWD/env GITHUB_PATH=$PWD/path GITHUB_OUTPUT=$PWD/output INPUT_VERSION=v0.29.0 INPUT_WAIT=30s `
+	host.expect(t, "through sudo", inputs+"ACTION_REF="+version(t)+" INPUT_BASE_URL="+s.url+" /src/packaging/action.sh 2>&1")
+	const step = "set -a; . ./env; PATH=$(cat path):$PATH; "
+	host.expect(t, "^kind v0.29.0 .*proa", step+"kind version")
+	host.expect(t, "chart-testing-control-plane", step+"kubectl --context kind-chart-testing get nodes")
+	host.expect(t, "^user\n$", "stat -c %U .kube/config")
+	host.expect(t, "No kind clusters", step+inputs+"/src/packaging/action-kind.sh cleanup; kind get clusters 2>&1")
+}

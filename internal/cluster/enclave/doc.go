@@ -4,7 +4,8 @@
 //	host ── p<id> 198.19.7.1/30 ──veth── eth0 198.19.7.2/30 ── enclave
 //
 // Such a set of namespaces is called an enclave. Its outbound traffic goes through NAT on the host. Only the host and
-// the enclaves of the same group can open connections to it. It has IPv4 only.
+// the enclaves of the same group can open connections to it. It has IPv4 only. An enclave can contain others, for
+// which it acts as the host.
 //
 // The namespaces are bind-mounted in the run directory, so they exist until Remove or a reboot, even without processes.
 // Mounts propagate from the host into the namespaces, but not back. Standard kubelet directories, such as

@@ -76,7 +76,10 @@ func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error)
 	if datadir.NeedsRoot(c.Layout) {
 		return rootless.Config{}, process.ErrNotRoot
 	}
-	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c), NoNodePorts: c.IsIsolated()}
+	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c)}
+	if c.IsIsolated() {
+		config.OnlyAPIAt = c.APIAddresses()
+	}
 	if namespacesOf(c.Layout, config).Exist() {
 		return config, nil
 	}

@@ -25,10 +25,11 @@ type Config struct {
 	Run string `json:"run"`
 	// APIPort is the API server port to forward from the host, along with the NodePorts. If it is 0, no network is set
 	// up, which is enough for commands that only access files.
-	APIPort     int      `json:"apiPort"`
-	NoNodePorts bool     `json:"noNodePorts,omitempty"`
-	User        int      `json:"user"` // the user's ID on the host
-	Lifetime    Lifetime `json:"lifetime"`
+	APIPort int `json:"apiPort"`
+	// OnlyAPIAt, if set, lists the host's addresses from which the API server's port, and no other, is forwarded.
+	OnlyAPIAt []string `json:"onlyAPIAt,omitempty"`
+	User      int      `json:"user"` // the user's ID on the host
+	Lifetime  Lifetime `json:"lifetime"`
 	// Holder is the command line of the process that keeps the namespaces alive. It must call Hold with this
 	// configuration.
 	Holder []string `json:"-"`

@@ -75,15 +75,15 @@ func startPasta(ctx context.Context, holder int, arguments []string) error {
 
 // pastaArguments returns the arguments for pasta(1). They disable access from pods to the host's loopback addresses.
 func (c Config) pastaArguments(pidFile string) []string {
-	tcp, udp := fmt.Sprintf("%d,%s", c.APIPort, nodePorts), nodePorts
-	if c.NoNodePorts {
-		tcp, udp = strconv.Itoa(c.APIPort), "none"
+	ports := []string{"--tcp-ports", fmt.Sprintf("%d,%s", c.APIPort, nodePorts), "--udp-ports", nodePorts}
+	if len(c.OnlyAPIAt) > 0 {
+		ports = []string{"--udp-ports", "none"}
 	}
-	return []string{
-		"--config-net", "--quiet", "--no-map-gw", "--no-netns-quit", "--pid", pidFile,
-		"--tcp-ports", tcp, "--udp-ports", udp,
-		"--tcp-ns", "none", "--udp-ns", "none", "--netns", networkNamespace,
+	for _, addr := range c.OnlyAPIAt {
+		ports = append(ports, "--tcp-ports", fmt.Sprintf("%s/%d", addr, c.APIPort))
 	}
+	return append(ports, "--config-net", "--quiet", "--no-map-gw", "--no-netns-quit", "--pid", pidFile,
+		"--tcp-ns", "none", "--udp-ns", "none", "--netns", networkNamespace)
 }
 
 // offline holds pasta's flags for a host without a gateway. pasta then has no interface whose configuration it could

@@ -21,8 +21,8 @@ const (
 
 var (
 	header = regexp.MustCompile(`(?m)^[^#\n]*apiVersion["']?\s*:\s*["']?kind\.x-k8s\.io/`)
-	// The YAML parser rejects tabs even in blank lines.
-	blankLine = regexp.MustCompile(`(?m)^[ \t]+\r?$`)
+	// The YAML parser rejects tabs even in blank lines and before comments.
+	blankLine = regexp.MustCompile(`(?m)^ *\t[ \t]*(#.*)?\r?$`)
 	goType    = regexp.MustCompile(`field (.*) not found in type \S+`)
 )
 

@@ -1,0 +1,204 @@
+package translate
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/proa-project/proa/internal/config/settings"
+)
+
+const head = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+
+// flagsOf returns the settings that proa reads from a file's translation, one per line and without quotes, and the notes.
+func flagsOf(text string) (string, error) {
+	config, err := Read(strings.NewReader(text))
+	if err != nil {
+		return "", err
+	}
+	built := func(image string) string { return map[string]string{"built:latest": "1.34"}[image] }
+	c, err := Translate(config, Options{Dir: "/src", Built: built, FreePort: func() (uint16, error) { return 40000, nil }})
+	if err != nil {
+		return "", err
+	}
+	translated, err := c.YAML()
+	if err != nil {
+		return "", err
+	}
+	f, err := settings.Read("proa.yaml", bytes.NewReader(translated))
+	if err != nil {
+		return "", err
+	}
+	values, err := f.Values(nil)
+	var lines []string
+	for name, elements := range sorted(values.WithFirstNode()) {
+		lines = append(lines, name+"="+strings.Join(elements, ","))
+	}
+	return strings.NewReplacer(`"`, "", "'", "").Replace(strings.Join(append(lines, c.Notes...), "\n")), err
+}
+
+func patch(kind, body string) string {
+	return fmt.Sprintf("kubeadmConfigPatches: [%q]", "{kind: "+kind+"Configuration, "+body+"}")
+}
+
+func args(component, flags string) string {
+	return patch("Cluster", component+": {extraArgs: "+flags+"}")
+}
+
+func kubeletArgs(kind, flags string) string {
+	return patch(kind, "nodeRegistration: {kubeletExtraArgs: "+flags+"}")
+}
+
+func registryPatch(table, body string) string {
+	return fmt.Sprintf("containerdConfigPatches: [%q]", `[plugins."io.containerd.grpc.v1.cri".registry`+table+"]\n"+body)
+}
+
+const (
+	worker  = "nodes: [{}, {role: worker}]\n"
+	mounted = "nodes: [{extraMounts: [{hostPath: hack, containerPath: /etc/hack}]}]\n"
+)
+
+// Each feature has a file, and what its settings and notes must contain, or after "!" must lack.
+var features = map[string][]string{
+	"defaults": {"", "name=kind-kind", "node-name=kind-control-plane", "storage-class=standard", "service=false", "isolated=true",
+		"seccompDefault:false", "service-cidr=10.96.0.0/16", "!taints", "!exclude-from"},
+	"workers": {"name: e2e\nnodes: [{role: worker}, {role: control-plane}, {role: worker}]", "node-name=e2e-control-plane",
+		"nodes=[{},{name:e2e-worker},{name:e2e-worker2}]", "taints=node-role.kubernetes.io/control-plane:NoSchedule"},
+	"anchors":        {"nodes: [{}, &w {role: worker}, *w]", "kind-worker2"},
+	"labels":         {"nodes: [{labels: {a: b}}, {role: worker, labels: {skip: true, v: 1.10}}]", "node-labels=a=b", "labels:{skip:true,v:1.10}"},
+	"image":          {"nodes: [{image: 'kindest/node:v1.35.1@sha256:00'}]", "kubernetes-version=1.35"},
+	"mirrored image": {"nodes: [{image: 'localhost:5000/node:v1.36.0-rc.1'}]", "kubernetes-version=1.36"},
+	"built image":    {"nodes: [{image: 'built:latest'}]", "kubernetes-version=1.34"},
+	"ports": {"nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 80}, {containerPort: 53, listenAddress: 127.0.0.1, protocol: udp}]}]",
+		"publish=0.0.0.0:80:80,127.0.0.1:40000:53/udp"},
+	"a worker's ports": {"nodes: [{}, {role: worker, extraPortMappings: [{containerPort: 30000, hostPort: 81}]}]", "ports:[0.0.0.0:81:30000]", "!publish"},
+	"mounts":           {"nodes: [{extraMounts: [{hostPath: ./a, containerPath: /b/, readOnly: true}]}]", "mount=/src/a:/b:ro"},
+	"subnets":          {"networking: {podSubnet: 10.1.0.1/16, serviceSubnet: 10.2.0.0/24}", "cluster-cidr=10.1.0.0/16", "service-cidr=10.2.0.0/24"},
+	"dual-stack":       {"networking: {ipFamily: dual}", "service-cidr=10.96.0.0/16,fd00:10:96::/112"},
+	"IPv6":             {"networking: {ipFamily: ipv6}\nnodes: [{extraPortMappings: [{containerPort: 1, hostPort: 2}]}]", "service-cidr=fd00", "publish=[::]:2:1"},
+	"API server":       {"networking: {apiServerAddress: 0.0.0.0, apiServerPort: 7443}", "api-address=0.0.0.0", "api-port=7443"},
+	"default CNI":      {"networking: {disableDefaultCNI: false}", "!cni"},
+	"gates": {"featureGates: {SidecarContainers: true, ImageVolume: true, PodLevelResources: true}",
+		"feature-gates=ImageVolume=true,PodLevelResources=true,SidecarContainers=true\n"},
+	"gates as flags": {"featureGates: {InPlacePodVerticalScaling: true}\n" + args("scheduler", "{feature-gates: InPlacePodVerticalScaling=true}"),
+		"feature-gates=InPlacePodVerticalScaling=true\n"},
+	"runtime config":    {"runtimeConfig: {batch/v1: 'false'}\n" + args("apiServer", "[{name: runtime-config, value: apps/v1}]"), "batch/v1=false", "apps/v1=true"},
+	"labels in a patch": {worker + kubeletArgs("Init", "{node-labels: ingress-ready=true}"), "node-labels=ingress-ready=true", "{name:kind-worker}"},
+	"a worker's flags": {"nodes: [{}, {role: worker, " + kubeletArgs("Join", "{node-labels: zone=a, max-pods: '250', system-reserved: cpu=1}") + "}, {role: worker}]",
+		"labels:{zone:a}", "maxPods:250,seccompDefault:false,systemReserved:{cpu:1}}},{name:kind-worker2}"},
+	"no taints":          {worker + patch("Init", "nodeRegistration: {taints: []}"), "!taints"},
+	"taints":             {worker + patch("Join", "nodeRegistration: {taints: [{key: a, value: b, effect: NoExecute}]}"), "taints:[a=b:NoExecute]"},
+	"swap":               {patch("Kubelet", "failSwapOn: false, memorySwap: {swapBehavior: LimitedSwap}"), "swapBehavior:LimitedSwap", "!failSwapOn"},
+	"merged thresholds":  {patch("Kubelet", "evictionHard: {memory.available: 1Gi}"), "memory.available:1Gi,nodefs.available:0%"},
+	"aggregator routing": {args("apiServer", "{enable-aggregator-routing: 'true'}"), "!aggregator"},
+	"kubelet tuning":     {patch("Kubelet", "syncFrequency: 10s"), "ignores it: syncFrequency", "!10s"},
+	"QPS":                {kubeletArgs("Init", "{kube-api-qps: '50', event-burst: '9'}"), "ignores it: event-burst, kube-api-qps"},
+	"API tuning":         {args("apiServer", "{v: '3', max-requests-inflight: '8', watch-cache-sizes: 'pods#9'}"), "it: max-requests-inflight, v, watch-cache-sizes"},
+	"controller tuning":  {args("controllerManager", "{namespace-sync-period: 1s, concurrent-deployment-syncs: '9'}"), "it: concurrent-deployment-syncs, namespace-sync-period"},
+	"fsync":              {patch("Cluster", "etcd: {local: {extraArgs: {unsafe-no-fsync: 'True'}}}"), "it: unsafe-no-fsync"},
+	"admission":          {args("apiServer", "{enable-admission-plugins: AlwaysPullImages}"), "enable-admission-plugins=AlwaysPullImages"},
+	"authentication":     {mounted + args("apiServer", "{authentication-config: /etc/hack/a}"), "authentication-config=/src/hack/a"},
+	"scheduler":          {mounted + args("scheduler", "{config: /etc/hack/s}"), "scheduler-config=/src/hack/s"},
+	"audit": {mounted + patch("Cluster", "apiServer: {extraArgs: {audit-policy-file: /p/a, audit-log-path: /var/log/a}, extraVolumes: [{hostPath: /etc/hack, mountPath: /p}]}"),
+		"audit-policy-file=/src/hack/a", "!audit-log-path", "logs/audit.log"},
+	"JSON patch":              {"kubeadmConfigPatchesJSON6902: [{kind: ClusterConfiguration, patch: '[{op: add, path: /networking/dnsDomain, value: a.b}]'}]", "clusterDomain:a.b"},
+	"a patch that kind skips": {kubeletArgs("Join", "{node-labels: a=b}"), "!a=b", "no effect"},
+	"mirror":                  {registryPatch(`.mirrors."docker.io"`, `endpoint = ["https://m.test"]`), "registries={docker.io: {mirrors: [https://m.test]}}"},
+	"local registry":          {registryPatch(`.mirrors."localhost:5001"`, `endpoint = ["http://kind-registry:5000"]`), "!registries", "directly"},
+	"registry TLS":            {mounted + registryPatch(`.configs."m.test".tls`, `ca_file = "/etc/hack/ca"`), "m.test: {caFile: /src/hack/ca}"},
+}
+
+func expect(t *testing.T, file string, wants ...string) {
+	t.Helper()
+	got, err := flagsOf(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range wants {
+		if text, lacks := strings.CutPrefix(want, "!"); strings.Contains(got, text) == lacks {
+			t.Errorf("want %q in:\n%s", want, got)
+		}
+	}
+}
+
+func TestFeatures(t *testing.T) {
+	for name, c := range features {
+		t.Run(name, func(t *testing.T) { expect(t, head+c[0], c[1:]...) })
+	}
+}
+
+func TestFlagsAreSettings(t *testing.T) {
+	for _, names := range [][]string{fileFlags, sameFlags["apiServer"], sameFlags["controllerManager"]} {
+		for _, name := range names {
+			if _, ok := settings.Lookup(name); !ok {
+				t.Errorf("there is no setting %s", name)
+			}
+		}
+	}
+}
+
+func TestMountedHostsFileKeepsItsOrder(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "hosts.toml"), []byte("[host.'https://z.test']\nskip_verify = true\n[host.'http://a.test']"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, head+"nodes: [{extraMounts: [{hostPath: "+dir+", containerPath: '/etc/containerd/certs.d/r.test:1'}]}]",
+		"r.test:1: {mirrors: [https://z.test, http://a.test]}", "z.test: {insecureSkipVerify: true}")
+}
+
+func TestErrorsNameTheKey(t *testing.T) {
+	for file, want := range map[string]string{
+		"nodez: []":                       `line 3: unknown key "nodez"`,
+		"name: ../x":                      "not a valid cluster name",
+		"---\n" + head:                    "2 documents",
+		strings.Repeat("#", MaxFileBytes): "larger",
+		"nodes: [{}, {}]":                 "nodes[1].role",
+		"nodes: [{role: worker}]":         "control-plane",
+		"nodes: [{image: 'kindest/node@sha256:00'}]":                                  "nodes[0].image",
+		"nodes: [{image: 'n:v1.35.0'}, {role: worker, image: 'n:v1.34.0'}]":           "nodes[1].image",
+		"nodes: [{extraPortMappings: [{containerPort: 65616}]}]":                      "containerPort",
+		"nodes: [{extraPortMappings: [{containerPort: 1, protocol: SCTP}]}]":          "extraPortMappings[0]",
+		"nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/cni}]}]":            "extraMounts[0]",
+		"networking: {disableDefaultCNI: true}":                                       "disableDefaultCNI",
+		"networking: {kubeProxyMode: none}":                                           "kubeProxyMode",
+		"networking: {podSubnet: 'fd00::/56'}":                                        "podSubnet",
+		args("apiServer", "{oidc-issuer-url: x}"):                                     "apiServer.extraArgs.oidc-issuer-url: not supported: put the issuer",
+		args("apiServer", "{audit-policy-file: /etc/passwd}"):                         "extraMounts",
+		args("apiServer", "7"):                                                        "must be a map",
+		kubeletArgs("Init", "{authorization-mode: AlwaysAllow}"):                      "authorization-mode",
+		patch("Init", "skipPhases: [addon/coredns]"):                                  "skipPhases",
+		args("scheduler", "{feature-gates: 'A=true'}") + "\nfeatureGates: {A: false}": "share one value",
+		"containerdConfigPatches: ['plugins.nri.disable = false']":                    "plugins.nri.disable",
+	} {
+		if _, err := flagsOf(head + file); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.200s: got %v, want %q", file, err, want)
+		}
+	}
+}
+
+func TestFileIsReadHoweverItWasSaved(t *testing.T) {
+	const file = head + "kubeadmConfigPatches:\n- |\n  kind: KubeletConfiguration\n  maxPods: 7\n"
+	for _, saved := range []string{
+		"\ufeff" + file, strings.ReplaceAll(file, "\n", "\r\n"), "---\n# empty\n---\n" + file + "---\n", "\t\n\t# comment\n" + file,
+		"\xff\xfe" + strings.Join(strings.Split(file, ""), "\x00") + "\x00",
+		`{"kind": "Cluster", "apiVersion": "kind.x-k8s.io/v1alpha4", "kubeadmConfigPatches": ["kind: KubeletConfiguration\nmaxPods: 7"]}`,
+	} {
+		if expect(t, saved, "maxPods:7"); !IsConfig([]byte(saved)) {
+			t.Errorf("%q is not recognized", saved)
+		}
+	}
+}
+
+func TestNamesAreValidAndDistinct(t *testing.T) {
+	seen := map[string]bool{}
+	for _, name := range []string{"default", "a.b", "a-b", "a-", strings.Repeat("a", 27), strings.Repeat("a", 28), strings.Repeat("a", 49)} {
+		own := ProaName(name)
+		if err := settings.CheckClusterName(own); err != nil || seen[own] || KindName(own, nodeName(name, 0)) != name || KindName(own, "laptop") != "" {
+			t.Errorf("%s became %s: %v", name, own, err)
+		}
+		seen[own] = true
+	}
+}

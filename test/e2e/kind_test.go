@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/proa-project/proa/test/cluster"
+)
+
+const kindHeader = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+
+func TestKindClustersCoexist(t *testing.T) {
+	l := newLaptop(t)
+	l.write("first.yaml", kindHeader+`
+nodes:
+- extraMounts: [{hostPath: one, containerPath: /site}]
+  extraPortMappings: [{hostPort: 80, containerPort: 80, listenAddress: 127.0.0.1}]
+- role: worker
+  labels: {zone: b}
+  extraMounts: [{hostPath: one, containerPath: /site}]
+  extraPortMappings: [{hostPort: 8001, containerPort: 30080}]
+`)
+	l.write("second.yaml", kindHeader+`
+networking: {podSubnet: 10.244.0.0/16}
+nodes: [{extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings: [{hostPort: 8002, containerPort: 80}]}]
+`)
+	l.must("kind --wait 1m create cluster --config - <first.yaml; kind load image-archive busybox.tar --nodes kind-worker")
+	l.serveSite()
+	l.must("export KIND_CLUSTER_NAME=v1.2; kind create cluster --config second.yaml; cat busybox.tar | kind load image-archive /dev/stdin")
+	l.serveSite()
+	l.serves("one", "127.0.0.1")
+	l.serves("one", l.host.Addr.String()+":8001")
+	l.serves("two", "127.0.0.1:8002")
+	l.expect("^$", "for port in 80 6444 10250 30080; do ! curl -so /dev/null "+l.host.Addr.String()+":$port || echo $port is open; done")
+	l.expect("^kind\nv1.2\nkind-control-plane\nkind-worker$", "kind get clusters -q; kind -q get nodes")
+	l.expect(`^ERROR: failed to create cluster: node\(s\) already exist.*\n1$`, "kind create cluster || echo $?")
+
+	l.expect("^kind-kind$", "kind -q delete cluster -n v1.2; kind -q export kubeconfig; kubectl config get-contexts -o name")
+	l.expect(`^kind-control-plane +<none> +node-role.kubernetes.io/control-plane\nkind-worker +b +<none>$`, nodeColumns)
+	l.expect(`^standard \(default\)[^\n]*$`, "kubectl get storageclasses --no-headers")
+	l.expect(`Seccomp:\s0.*10.96.0.10`, "kubectl exec ds/site -- cat /proc/1/status /etc/resolv.conf")
+	l.serves("one", "$(kubectl get node kind-worker -o jsonpath={.status.addresses[0].address})")
+}
+
+func TestKindSettingsAndLifecycle(t *testing.T) {
+	l := newLaptop(t)
+	l.write("one/audit.yaml", "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, resources: [{resources: [services]}]}]}")
+	l.write("kind.yaml", kindHeader+`
+featureGates: {SidecarContainers: true, InPlacePodVerticalScaling: true, ImageVolume: true, PodLevelResources: true}
+networking: {ipFamily: dual, apiServerAddress: `+l.host.Addr.String()+`, apiServerPort: 7443}
+nodes:
+- extraMounts: [{hostPath: one, containerPath: /site}]
+- {role: worker, extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings: [{hostPort: 80, containerPort: 80}]}
+kubeadmConfigPatches:
+- "{kind: KubeletConfiguration, failSwapOn: false, syncFrequency: 5s, memorySwap: {swapBehavior: LimitedSwap}}"
+- "{kind: JoinConfiguration, nodeRegistration: {kubeletExtraArgs: {max-pods: '250'}}}"
+- |
+  kind: ClusterConfiguration
+  apiServer:
+    extraArgs: {audit-policy-file: /site/audit.yaml, audit-log-path: /site/audit.log, enable-admission-plugins: DenyServiceExternalIPs}
+`)
+	l.must("kind build node-image v1.35.1 --image own; kind create cluster --image own --config kind.yaml; kind load image-archive busybox.tar")
+	l.serveSite()
+	l.serves("two", "127.0.0.1")
+	l.expect(`Server Version: v1\.35.*`+l.host.Addr.String()+":7443", "kubectl version; kubectl config view")
+	l.expect(`^110 250 .*10.244.*fd00:10:244`, "kubectl get nodes -o 'jsonpath={..capacity.pods} {..podCIDRs}'")
+	l.expect("LimitedSwap", "kind get kubeconfig --internal >internal; kubectl --kubeconfig internal get --raw /api/v1/nodes/kind-worker/proxy/configz")
+	l.expect("Forbidden", `! kubectl patch service site -p '{"spec": {"externalIPs": ["192.0.2.1"]}}'`)
+	l.eventually("site", `grep '"patch"' one/audit.log`)
+	l.expect("^logs\n", "kind -q export logs logs; ls logs/kind-worker/proa.log logs/namespaces/default/site-*/logs.txt; tar tf logs/*.gz")
+
+	l.expect("in use.*\nkind$", "sed s/7443/7444/ kind.yaml | kind create cluster -n taken --config - || kind get clusters")
+	for _, script := range []string{"proa restart", "proa node stop kind-worker; proa node start kind-worker", "proa down; proa up"} {
+		l.must("export PROA_CLUSTER=kind-kind; " + script)
+		l.serves("two", "127.0.0.1")
+	}
+
+	l.must("proa up --name kind-mine; kubectl config set-cluster kind-real --server https://127.0.0.1:1")
+	l.expect("choose another name", "! kind create cluster -n mine")
+	l.expect("^kind-mine\nNAME\nkind-real$", "kind -q delete clusters mine real; kind -q delete clusters --all; ls /var/lib/proa.d; kubectl config get-clusters")
+}
+
+func TestKindFallsBackToRootless(t *testing.T) {
+	u := newOrdinaryUser(t)
+	ports, err := cluster.FreePorts(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := fmt.Sprintf(kindHeader+"networking: {apiServerPort: %d}\nnodes: [{}, {role: worker, extraPortMappings: [{listenAddress: 127.0.0.1, hostPort: %d, containerPort: 10250}]}]", ports[0], ports[1])
+	u.expect("Running proa in rootless mode\n • Ready", "echo '"+config+"' | proa kind create cluster --config -")
+	u.expect("kind-worker", "proa kind export kubeconfig && proa kubectl --kubeconfig .kube/config get nodes")
+	u.expect("Unauthorized", fmt.Sprintf("curl -ksS https://127.0.0.1:%d/pods", ports[1]))
+	u.expect("complete", "proa kind export logs logs && tar tf logs/*.gz >/dev/null && echo complete")
+	u.expect("No kind clusters", "proa kind delete cluster && proa kind get clusters")
+}
