@@ -57,6 +57,7 @@ func (s *system) startControllers(ctx context.Context, shared informer.Factory, 
 		Nodes:  podrange.Node{Cluster: s.cluster}.Allocation(),
 		DNS:    s.cluster.DNSAddrs(),
 
+		ClusterDomain:   s.node.settings.ClusterDomain,
 		DefaultTemplate: podspec.DefaultTemplate,
 	})
 	if err != nil {

@@ -27,6 +27,9 @@ func (s *Server) mandatoryPlugins(a authorizer.Authorizer) []admission.Interface
 		admit.AllocationAdminAccess(s.latestNamespace),
 		admit.PolicyParams{Authorizer: a, Policy: s.storedPolicy, Resource: s.resourceOfKind},
 		admit.PodCertificateSigning(a),
+		admit.Corefile(func(ctx context.Context, namespace, name string) (*corev1.Service, error) {
+			return objects.GetLatest[*corev1.Service](ctx, s.stores["services"], namespace, name)
+		}),
 	}
 	if !s.config.API.Lacks(kubeversion.Plugin, "ClaimStatus") {
 		plugins = append(plugins, admit.ClaimStatus(a))

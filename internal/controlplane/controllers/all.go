@@ -1,6 +1,7 @@
 package controllers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -69,7 +70,8 @@ type Deps struct {
 	Nodes noderange.Config
 	// DNS has the addresses of the cluster DNS service, one per IP family. It is empty if the nodes run no
 	// resolver.
-	DNS []netip.Addr
+	DNS           []netip.Addr
+	ClusterDomain string // default cluster.local
 }
 
 // All returns all controllers, ready to Run. Their events are stored until ctx is canceled.
@@ -173,7 +175,7 @@ var constructors = []struct {
 		if len(d.DNS) == 0 {
 			return nil, nil
 		}
-		return clusterdns.New(d.Client, d.Informers, d.DNS)
+		return clusterdns.New(d.Client, d.Informers, d.DNS, cmp.Or(d.ClusterDomain, "cluster.local"))
 	}},
 	{"replicaset-controller", func(d deps) (*reconcile.Loop, error) {
 		return replicaset.New(d.Client, d.Informers, d.Recorder(replicaset.Component), d.Clock)

@@ -1,11 +1,15 @@
 package dns
 
 import (
-	"math"
+	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/proa-project/proa/internal/kube/corefile"
 )
 
 const (
@@ -13,9 +17,8 @@ const (
 	maxCached = 4096
 	// maxCachedSize limits the uncompressed size of a cache entry, in bytes, because response sizes are untrusted.
 	maxCachedSize = 8 << 10
-	// maxPositive and maxNegative cap how long positive and negative responses are cached (RFC 8767, RFC 2308).
-	maxPositive = 5 * time.Minute
-	maxNegative = 30 * time.Second
+	// emptyTTL is the TTL of a response without records, in seconds.
+	emptyTTL = 5
 )
 
 // cacheKey holds everything in a query that the answer depends on.
@@ -25,12 +28,40 @@ type cacheKey struct {
 	dnssec, noCheck bool
 }
 
+func keyOf(q query) cacheKey {
+	return cacheKey{strings.ToLower(q.Name), q.Qtype, q.Qclass, q.dnssec, q.noCheck}
+}
+
+// withCache sets the TTL of all records in a response to the time for which it is cached, as CoreDNS does.
+func withCache(c *corefile.Cache, answers *answerCache, next handler) handler {
+	return func(ctx context.Context, q query) (*dns.Msg, error) {
+		if !c.Zones.Contain(q.Name) {
+			return next(ctx, q)
+		}
+		if m, ok := answers.get(keyOf(q), time.Now(), c.KeepTTL); ok {
+			return m, nil
+		}
+		m, err := next(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		ttl, cacheable := lifetime(c, q.Name, m)
+		for _, rr := range records(m) {
+			rr.Header().Ttl = ttl
+		}
+		if cacheable && !m.Truncated {
+			answers.put(keyOf(q), m, time.Now(), time.Duration(ttl)*time.Second)
+		}
+		return m, nil
+	}
+}
+
 type cachedAnswer struct {
 	answer        *dns.Msg
 	since, expiry time.Time
 }
 
-// answerCache caches responses from upstream DNS servers.
+// answerCache caches the responses of all server blocks.
 type answerCache struct {
 	mu      sync.Mutex
 	entries map[cacheKey]cachedAnswer
@@ -38,8 +69,8 @@ type answerCache struct {
 
 func newAnswers() *answerCache { return &answerCache{entries: map[cacheKey]cachedAnswer{}} }
 
-// get returns a copy of the cached response, with its TTLs reduced by the entry's age.
-func (c *answerCache) get(k cacheKey, now time.Time) (*dns.Msg, bool) {
+// get returns a copy of the cached response, with its TTLs reduced by the entry's age unless keepTTL is set.
+func (c *answerCache) get(k cacheKey, now time.Time, keepTTL bool) (*dns.Msg, bool) {
 	c.mu.Lock()
 	e, ok := c.entries[k]
 	if ok && (!now.Before(e.expiry) || !now.Round(0).Before(e.expiry)) { // only the wall clock counts a suspend
@@ -51,6 +82,9 @@ func (c *answerCache) get(k cacheKey, now time.Time) (*dns.Msg, bool) {
 		return nil, false
 	}
 	m := e.answer.Copy()
+	if keepTTL {
+		return m, true
+	}
 	age := uint32(now.Sub(e.since) / time.Second)
 	for _, rr := range records(m) {
 		h := rr.Header()
@@ -59,8 +93,7 @@ func (c *answerCache) get(k cacheKey, now time.Time) (*dns.Msg, bool) {
 	return m, true
 }
 
-func (c *answerCache) put(k cacheKey, m *dns.Msg, now time.Time) {
-	life := lifetime(m)
+func (c *answerCache) put(k cacheKey, m *dns.Msg, now time.Time, life time.Duration) {
 	if life <= 0 || m.Len() > maxCachedSize {
 		return
 	}
@@ -75,42 +108,38 @@ func (c *answerCache) put(k cacheKey, m *dns.Msg, now time.Time) {
 	c.entries[k] = cachedAnswer{m.Copy(), now, now.Add(life)}
 }
 
-// lifetime returns how long a response may be cached, or 0 if it must not be.
-func lifetime(m *dns.Msg) time.Duration {
+// lifetime returns a response's TTL in seconds, and whether it may be cached.
+func lifetime(c *corefile.Cache, name string, m *dns.Msg) (ttl uint32, cacheable bool) {
+	ttl = emptyTTL
+	for i, rr := range records(m) {
+		if i == 0 || rr.Header().Ttl < ttl {
+			ttl = rr.Header().Ttl
+		}
+	}
+	switch class := classOf(m); {
+	case class == "success":
+		return min(max(ttl, c.Success.Min), c.Success.Max), !c.Success.Disabled.Contain(name)
+	case class == "denial":
+		return min(max(ttl, c.Denial.Min), c.Denial.Max), hasSOA(m) && !c.Denial.Disabled.Contain(name) // RFC 2308, section 5
+	case m.Rcode == dns.RcodeServerFailure:
+		return c.ServFail, !c.Denial.Disabled.Contain(name)
+	}
+	return ttl, false
+}
+
+// classOf returns a response's class as a Corefile names it.
+func classOf(m *dns.Msg) string {
 	switch {
-	case m.Truncated:
-		return 0
-	case m.Rcode == dns.RcodeSuccess && len(m.Answer) > 0:
-		return min(seconds(shortest(m.Answer)), maxPositive)
-	case m.Rcode == dns.RcodeSuccess || m.Rcode == dns.RcodeNameError:
-		for _, rr := range m.Ns {
-			if soa, ok := rr.(*dns.SOA); ok {
-				return min(seconds(min(soa.Minttl, soa.Hdr.Ttl)), maxNegative)
-			}
-		}
+	case m.Rcode == dns.RcodeNameError, m.Rcode == dns.RcodeSuccess && len(m.Answer) == 0 && hasSOA(m):
+		return "denial"
+	case m.Rcode == dns.RcodeSuccess:
+		return "success"
 	}
-	return 0
+	return "error"
 }
 
-func shortest(records []dns.RR) uint32 {
-	ttl := uint32(math.MaxUint32)
-	for _, rr := range records {
-		ttl = min(ttl, rr.Header().Ttl)
-	}
-	return ttl
+func hasSOA(m *dns.Msg) bool {
+	return slices.ContainsFunc(m.Ns, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeSOA })
 }
 
-func seconds(n uint32) time.Duration { return time.Duration(n) * time.Second }
-
-// records returns all records but OPT, whose Ttl field is not a TTL.
-func records(m *dns.Msg) []dns.RR {
-	all := make([]dns.RR, 0, len(m.Answer)+len(m.Ns)+len(m.Extra))
-	for _, section := range [][]dns.RR{m.Answer, m.Ns, m.Extra} {
-		for _, rr := range section {
-			if rr.Header().Rrtype != dns.TypeOPT {
-				all = append(all, rr)
-			}
-		}
-	}
-	return all
-}
+func records(m *dns.Msg) []dns.RR { return slices.Concat(m.Answer, m.Ns, m.Extra) }

@@ -1,15 +1,20 @@
 package dns
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/netip"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/proa-project/proa/internal/kube/corefile"
 )
 
 const (
@@ -24,39 +29,45 @@ const (
 )
 
 var (
-	errNoUpstream = errors.New("the node's resolv.conf lists no nameserver")
+	errNoUpstream = errors.New("there is no upstream server other than this one")
 	errTooMany    = errors.New("too many concurrent upstream queries")
 )
 
-// forwarder forwards queries to upstream DNS servers and caches the responses.
+// forwarder is one forward directive.
 type forwarder struct {
-	servers *upstreams
-	answers *answerCache
-	flights singleflight.Group
-	slots   chan struct{}
-	now     func() time.Time
+	corefile.Forward
+	node     *upstreams
+	order    serverOrder
+	flights  singleflight.Group
+	inFlight atomic.Int64
 }
 
-func newForwarder(servers *upstreams) *forwarder {
-	return &forwarder{servers: servers, answers: newAnswers(), slots: make(chan struct{}, maxInFlight), now: time.Now}
-}
-
-// resolve answers one query from the cache or from upstream.
-func (f *forwarder) resolve(ctx context.Context, q dns.Question, dnssec, noCheck bool) (*dns.Msg, error) {
-	if isSingleLabel(q) {
-		return &dns.Msg{MsgHdr: dns.MsgHdr{Rcode: dns.RcodeNameError}}, nil
+// withForward sends queries to upstream servers. By default, the servers of resolv.conf are used as the node's own
+// resolver uses them: in order, and going on to the next one after an error response.
+func (s *Server) withForward(config corefile.Forward, next handler) handler {
+	f := &forwarder{Forward: config, node: s.upstreams, order: serverOrder{policy: cmp.Or(config.Policy, "random")}}
+	toNode := slices.Contains(f.Servers, corefile.ResolvConf)
+	if toNode && f.Policy == "" {
+		f.order.policy, f.Failover = lastGood, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
 	}
-	k := cacheKey{strings.ToLower(q.Name), q.Qtype, q.Qclass, dnssec, noCheck}
-	if m, ok := f.answers.get(k, f.now()); ok {
-		return m, nil
-	}
-	answer, err, _ := f.flights.Do(fmt.Sprint(k), func() (any, error) {
-		m, err := f.exchange(ctx, k)
-		if err == nil {
-			f.answers.put(k, m, f.now())
+	return func(ctx context.Context, q query) (*dns.Msg, error) {
+		switch {
+		case !f.From.Contain(q.Name) || f.Except.Contain(q.Name):
+			return next(ctx, q)
+		case toNode && isSingleLabel(q.Question):
+			return withRcode(dns.RcodeNameError), nil
 		}
-		return m, err
-	})
+		return f.resolve(ctx, keyOf(q))
+	}
+}
+
+// resolve sends one upstream query for all clients that concurrently ask the same.
+func (f *forwarder) resolve(ctx context.Context, k cacheKey) (*dns.Msg, error) {
+	defer f.inFlight.Add(-1)
+	if n := f.inFlight.Add(1); f.MaxConcurrent > 0 && n > int64(f.MaxConcurrent) {
+		return withRcode(dns.RcodeRefused), nil
+	}
+	answer, err, _ := f.flights.Do(fmt.Sprint(k), func() (any, error) { return f.exchange(ctx, k) })
 	if err != nil {
 		return nil, err
 	}
@@ -64,36 +75,54 @@ func (f *forwarder) resolve(ctx context.Context, q dns.Question, dnssec, noCheck
 }
 
 // isSingleLabel reports whether q is an address query for a single-label name. Search lists make pods send many of
-// these. They are never forwarded, because they would leak Service names upstream.
+// these. They are not forwarded to the node's resolvers, because they would leak Service names.
 func isSingleLabel(q dns.Question) bool {
 	return (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA) && dns.CountLabel(q.Name) == 1
 }
 
 func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) {
-	select {
-	case f.slots <- struct{}{}:
-		defer func() { <-f.slots }()
-	default:
+	if !f.node.slots.TryAcquire(1) {
 		return nil, errTooMany
 	}
+	defer f.node.slots.Release(1)
 	// Detach from the first client's context, because other clients may be waiting for the same response.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
 	defer cancel()
-	servers := f.servers.get(f.now())
+	servers := f.order.arrange(f.node.expand(f.Servers, time.Now()), time.Now())
 	if len(servers) == 0 {
 		return nil, errNoUpstream
 	}
-	var failures []error
-	for i := 0; ctx.Err() == nil && i < 2*len(servers); i++ {
-		server := servers[i%len(servers)]
-		m, err := exchangeWith(ctx, server, k)
-		if err == nil {
+	var (
+		failures []error
+		rejected *dns.Msg // the last response with a failover code
+	)
+	for i, server := range slices.Concat(servers, servers) {
+		m, err := f.exchangeWith(ctx, server, k)
+		if err == nil && !slices.Contains(f.Failover, m.Rcode) {
 			return m, nil
 		}
-		f.servers.failed(server)
-		failures = append(failures, err)
+		if err != nil || f.order.policy == lastGood {
+			f.order.failed(server, time.Now())
+		}
+		failures, rejected = append(failures, err), cmp.Or(m, rejected)
+		if ctx.Err() != nil || rejected != nil && i+1 >= len(servers) {
+			break
+		}
+	}
+	if rejected != nil {
+		return rejected, nil
 	}
 	return nil, errors.Join(failures...)
+}
+
+func (f *forwarder) networkTo(server corefile.Server) string {
+	switch {
+	case server.TLS:
+		return "tcp-tls"
+	case f.ForceTCP:
+		return "tcp"
+	}
+	return "udp"
 }
 
 // lacksEDNS reports whether a response comes from a server without EDNS support, such as some home routers. The query
@@ -102,7 +131,7 @@ func lacksEDNS(answer *dns.Msg) bool {
 	return (answer.Rcode == dns.RcodeFormatError || answer.Rcode == dns.RcodeNotImplemented) && answer.IsEdns0() == nil
 }
 
-func exchangeWith(ctx context.Context, server netip.AddrPort, k cacheKey) (*dns.Msg, error) {
+func (f *forwarder) exchangeWith(ctx context.Context, server corefile.Server, k cacheKey) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	m := new(dns.Msg).SetQuestion(k.name, k.qtype)
@@ -110,24 +139,25 @@ func exchangeWith(ctx context.Context, server netip.AddrPort, k cacheKey) (*dns.
 	m.CheckingDisabled = k.noCheck
 	m.SetEdns0(udpSize, k.dnssec)
 	over := func(network string) (*dns.Msg, error) {
-		answer, _, err := (&dns.Client{Net: network, UDPSize: udpSize}).ExchangeContext(ctx, m, server.String())
+		client := dns.Client{Net: network, UDPSize: udpSize, TLSConfig: &tls.Config{ServerName: f.TLSServerName}}
+		answer, _, err := client.ExchangeContext(ctx, m, server.Addr.String())
 		return answer, err
 	}
-	answer, err := over("udp")
+	answer, err := over(f.networkTo(server))
 	if err == nil && lacksEDNS(answer) {
 		m.Extra = nil
-		answer, err = over("udp")
+		answer, err = over(f.networkTo(server))
 	}
-	if err == nil && answer.Truncated {
+	if err == nil && answer.Truncated && f.networkTo(server) == "udp" {
 		answer, err = over("tcp")
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("query %s: %w", server, err)
+		return nil, fmt.Errorf("query %s: %w", server.Addr, err)
 	case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, k.name) || answer.Question[0].Qtype != k.qtype:
-		return nil, fmt.Errorf("query %s: the response does not match the query", server)
-	case answer.Rcode == dns.RcodeServerFailure || answer.Rcode == dns.RcodeRefused:
-		return nil, fmt.Errorf("query %s: %s", server, dns.RcodeToString[answer.Rcode])
+		return nil, fmt.Errorf("query %s: the response does not match the query", server.Addr)
 	}
+	// The OPT record belongs to this hop, and its Ttl field is not a TTL.
+	answer.Extra = slices.DeleteFunc(answer.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })
 	return answer, nil
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	discovery "k8s.io/api/discovery/v1"
 
+	"github.com/proa-project/proa/internal/kube/corefile"
 	"github.com/proa-project/proa/internal/network/netnstest"
 )
 
@@ -33,6 +34,9 @@ func (r *recorder) WriteMsg(m *dns.Msg) error {
 // ask returns the response code of a server without sockets.
 func (r *recorder) ask(t *testing.T, z *Zone, foreignPods bool) int {
 	s := &Server{zone: z, clients: clients{z.ClusterRanges, foreignPods}, queries: semaphore.NewWeighted(1), lookups: semaphore.NewWeighted(1)}
+	if err := s.load(corefile.Default(z.Domain)); err != nil {
+		t.Fatal(err)
+	}
 	s.serve(t.Context(), r, new(dns.Msg).SetQuestion("web.default.svc.cluster.local.", dns.TypeA))
 	return r.response.Rcode
 }

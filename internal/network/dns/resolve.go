@@ -24,6 +24,7 @@ type Zone struct {
 	Servers       []netip.Addr   // cluster IPs of the resolver
 	ClusterRanges []netip.Prefix // pod and Service CIDRs; reverse queries for them are never forwarded
 	TTL           uint32         // seconds
+	NoPods        bool           // whether to deny the names below pod
 	Catalog       Catalog
 }
 
@@ -81,7 +82,7 @@ func (z *Zone) resolve(q dns.Question, labels []string, aliases int) Answer {
 			return Answer{}
 		}
 	case podName:
-		if z.Catalog.Namespace(n.namespace) {
+		if !z.NoPods && z.Catalog.Namespace(n.namespace) {
 			return z.addresses(q, []netip.Addr{n.addr})
 		}
 	case serviceName, portName, endpointName:

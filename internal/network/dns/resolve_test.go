@@ -22,7 +22,7 @@ import (
 var update = flag.Bool("update", false, "rewrite testdata/answers.txt")
 
 // testInformers hold the objects of testdata/cluster.yaml, not yet started.
-func testInformers(t testing.TB) informer.Factory {
+func testClient(t testing.TB) *fake.Clientset {
 	t.Helper()
 	data, err := os.ReadFile("testdata/cluster.yaml")
 	if err != nil {
@@ -36,12 +36,12 @@ func testInformers(t testing.TB) informer.Factory {
 		}
 		objects = append(objects, o)
 	}
-	return informer.New(fake.NewClientset(objects...))
+	return fake.NewClientset(objects...)
 }
 
 func testZone(t testing.TB) *Zone {
 	t.Helper()
-	factory := testInformers(t)
+	factory := informer.New(testClient(t))
 	catalog, err := newCatalog(factory)
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -17,7 +16,9 @@ import (
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -26,8 +27,8 @@ import (
 // Port is the standard DNS port.
 const Port = 53
 
-// ttl is the TTL of cluster names, in seconds. It also bounds negative caching by clients.
-const ttl = 5
+// errorLogPeriod is the minimum time between two messages of the errors plugin.
+const errorLogPeriod = 10 * time.Second
 
 // Limits that keep clients from using up the memory and file descriptors of the process.
 const (
@@ -46,6 +47,8 @@ type Config struct {
 	ForeignPods bool
 	ResolvConf  string // file that names the upstream servers
 	Informers   informer.Factory
+	ConfigMaps  cache.SharedIndexInformer // includes the Corefile's ConfigMap; the caller runs it
+	Recorder    record.EventRecorder
 	Observer    Observer // optional
 	Log         *slog.Logger
 }
@@ -60,8 +63,8 @@ func (c Config) Validate() error {
 		return errors.New("dns: ServiceIPs are missing")
 	case c.Domain == "" || !domain:
 		return fmt.Errorf("dns: Domain %q: want a domain name", c.Domain)
-	case c.ResolvConf == "" || c.Informers == nil || c.Log == nil:
-		return errors.New("dns: ResolvConf, Informers and Log are required")
+	case c.ResolvConf == "" || c.Informers == nil || c.ConfigMaps == nil || c.Recorder == nil || c.Log == nil:
+		return errors.New("dns: ResolvConf, Informers, ConfigMaps, Recorder and Log are required")
 	}
 	return nil
 }
@@ -75,7 +78,10 @@ type Server struct {
 	ranges           atomic.Pointer[[]netip.Prefix]
 	queries, lookups *semaphore.Weighted
 	synced           []cache.DoneChecker
-	forward          *forwarder
+	blocks           atomic.Pointer[blocks]
+	reloader         *reloader
+	upstreams        *upstreams
+	errorLog         rate.Sometimes
 	sockets          []sockets // one per address
 	observer         Observer
 	log              *slog.Logger
@@ -102,12 +108,16 @@ func New(c Config) (*Server, error) {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
 	s := &Server{
-		zone:    &Zone{Domain: c.Domain, Servers: c.ServiceIPs, ClusterRanges: c.ClusterRanges, TTL: ttl, Catalog: catalog},
+		zone:    &Zone{Domain: c.Domain, Servers: c.ServiceIPs, ClusterRanges: c.ClusterRanges, Catalog: catalog},
 		clients: clients{c.ClusterRanges, c.ForeignPods},
 		queries: semaphore.NewWeighted(maxQueries), lookups: semaphore.NewWeighted(maxLookups),
-		synced:  catalog.synced,
-		forward: newForwarder(&upstreams{path: c.ResolvConf, excluded: slices.Concat(c.ServiceIPs, c.Addrs)}),
-		log:     c.Log, observer: c.Observer,
+		synced:    catalog.synced,
+		upstreams: &upstreams{path: c.ResolvConf, own: slices.Concat(c.ServiceIPs, c.Addrs), slots: semaphore.NewWeighted(maxInFlight)},
+		errorLog:  rate.Sometimes{Interval: errorLogPeriod},
+		log:       c.Log, observer: c.Observer,
+	}
+	if s.reloader, err = newReloader(s, c); err != nil {
+		return nil, fmt.Errorf("dns: %w", err)
 	}
 	for _, a := range c.Addrs {
 		l, err := listen(a)
@@ -166,7 +176,9 @@ func (s *Server) Run(ctx context.Context) error {
 	if !cache.WaitFor(ctx, "", s.synced...) {
 		return nil
 	}
+	s.reloader.loadFirst(ctx)
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { s.reloader.run(ctx); return nil })
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.serve(ctx, w, q) })
 	var servers []*dns.Server
 	for _, l := range s.sockets {
@@ -198,24 +210,34 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 	defer s.queries.Release(1)
 	answer := new(dns.Msg).SetRcode(q, dns.RcodeRefused)
 	if _, clients := s.current(); clients.allows(w.RemoteAddr()) {
+		began := time.Now()
 		if !contain.Do("dns", fmt.Sprint(q.Question), func() { answer = s.answer(ctx, q) }) {
 			answer.Rcode = dns.RcodeServerFailure
 		}
+		if len(q.Question) == 1 {
+			s.logQuery(w, q, answer, time.Since(began))
+		}
 	}
 	observe(s.observer, w.RemoteAddr(), answer)
-	size := dns.MaxMsgSize
-	if _, isUDP := w.RemoteAddr().(*net.UDPAddr); isUDP {
-		size = dns.MinMsgSize
-	}
 	if o := q.IsEdns0(); o != nil {
 		answer.SetEdns0(udpSize, o.Do())
-		size = min(max(size, int(o.UDPSize())), dns.MaxMsgSize)
 	}
 	answer.Compress = true
-	answer.Truncate(size)
+	answer.Truncate(responseLimit(w, q))
 	if err := w.WriteMsg(answer); err != nil {
 		s.log.Debug("Failed to send a DNS response", "to", w.RemoteAddr(), "err", err)
 	}
+}
+
+// responseLimit returns the size of the largest response that the client accepts, in bytes.
+func responseLimit(w dns.ResponseWriter, q *dns.Msg) int {
+	if _, isUDP := w.RemoteAddr().(*net.UDPAddr); !isUDP {
+		return dns.MaxMsgSize
+	}
+	if o := q.IsEdns0(); o != nil {
+		return max(dns.MinMsgSize, int(o.UDPSize()))
+	}
+	return dns.MinMsgSize
 }
 
 func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
@@ -233,70 +255,10 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 		reply.Rcode = dns.RcodeRefused
 		return reply
 	}
-	question := q.Question[0]
-	found, inCluster := s.lookup(ctx, question)
-	if !inCluster {
-		s.addUpstreamAnswer(reply, s.upstream(ctx, q, question))
-		return reply
-	}
-	reply.Authoritative = true
-	reply.Rcode, reply.Answer, reply.Extra = found.Rcode, found.Records, found.Extra
-	if found.ExternalAlias != "" {
-		reply.Authoritative = false
-		s.addUpstreamAnswer(reply, s.upstream(ctx, q, dns.Question{Name: found.ExternalAlias, Qtype: question.Qtype, Qclass: question.Qclass}))
-		// As in CoreDNS, return the CNAME with a success code even if its target does not resolve.
-		reply.Rcode, reply.AuthenticatedData = dns.RcodeSuccess, false
-		return reply
-	}
-	if len(reply.Answer) == 0 || reply.Rcode != dns.RcodeSuccess {
-		reply.Ns = []dns.RR{s.zone.SOA()}
-	}
-	shuffle(reply.Answer)
+	m := s.resolve(ctx, *s.blocks.Load(), query{Question: q.Question[0], dnssec: edns != nil && edns.Do(), noCheck: q.CheckingDisabled})
+	reply.Rcode, reply.Authoritative, reply.AuthenticatedData = m.Rcode, m.Authoritative, m.AuthenticatedData
+	reply.Answer, reply.Ns, reply.Extra = m.Answer, m.Ns, m.Extra
 	return reply
 }
 
-func (s *Server) lookup(ctx context.Context, q dns.Question) (found Answer, inCluster bool) {
-	if s.lookups.Acquire(ctx, 1) != nil {
-		return Answer{Rcode: dns.RcodeServerFailure}, true
-	}
-	defer s.lookups.Release(1)
-	zone, _ := s.current()
-	return zone.Resolve(q)
-}
-
 func isTransfer(qtype uint16) bool { return qtype == dns.TypeAXFR || qtype == dns.TypeIXFR }
-
-// upstream returns upstream's answer, or SERVFAIL if there is none.
-func (s *Server) upstream(ctx context.Context, q *dns.Msg, question dns.Question) *dns.Msg {
-	o := q.IsEdns0()
-	m, err := s.forward.resolve(ctx, question, o != nil && o.Do(), q.CheckingDisabled)
-	if err != nil {
-		s.log.Debug("Failed to resolve a name upstream", "name", question.Name, "err", err)
-		return &dns.Msg{MsgHdr: dns.MsgHdr{Rcode: dns.RcodeServerFailure}}
-	}
-	return m
-}
-
-// addUpstreamAnswer appends upstream's answer to a reply that may have a CNAME already.
-func (s *Server) addUpstreamAnswer(reply, m *dns.Msg) {
-	reply.Rcode = m.Rcode
-	reply.AuthenticatedData = m.AuthenticatedData
-	reply.Answer = append(reply.Answer, m.Answer...)
-	reply.Ns = m.Ns
-	for _, rr := range m.Extra {
-		if rr.Header().Rrtype != dns.TypeOPT {
-			reply.Extra = append(reply.Extra, rr)
-		}
-	}
-}
-
-// shuffle changes the order of the addresses, because many clients take the first one. CNAME
-// records stay in front.
-func shuffle(records []dns.RR) {
-	first := slices.IndexFunc(records, func(rr dns.RR) bool { return rr.Header().Rrtype != dns.TypeCNAME })
-	if first < 0 {
-		return
-	}
-	rest := records[first:]
-	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-}

@@ -15,6 +15,10 @@ import (
 
 	"github.com/miekg/dns"
 	"go.uber.org/goleak"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -56,6 +60,7 @@ func serveElsewhere(t *testing.T, addr string) *elsewhere {
 }
 
 // serve: "big" names have more records than a datagram holds, "no" names don't exist, "plain" ones only without EDNS.
+// "who" names report which server got the query, and how.
 func (e *elsewhere) serve(w dns.ResponseWriter, q *dns.Msg) {
 	name := q.Question[0].Name
 	e.mu.Lock()
@@ -79,6 +84,10 @@ func (e *elsewhere) serve(w dns.ResponseWriter, q *dns.Msg) {
 		add("example.com. 60 IN SOA a. b. 1 2 3 4 60")
 	case strings.HasPrefix(name, "plain.") && q.IsEdns0() != nil:
 		m.Rcode = dns.RcodeFormatError
+	case strings.HasPrefix(name, "who."):
+		add(fmt.Sprintf("%s 2 IN TXT %s %s %s", name, e.addr, w.RemoteAddr().Network(), name))
+	case strings.HasPrefix(name, "refused."):
+		m.Rcode = dns.RcodeRefused
 	case strings.HasPrefix(name, "broken."):
 		m.Rcode = dns.RcodeServerFailure
 	case strings.HasPrefix(name, "big."):
@@ -97,6 +106,11 @@ func (e *elsewhere) serve(w dns.ResponseWriter, q *dns.Msg) {
 // serveTest starts a server whose node asks the given resolvers.
 func serveTest(t *testing.T, upstream ...netip.Addr) string {
 	t.Helper()
+	return serveCluster(t, testClient(t), func(*Config) {}, upstream...)
+}
+
+func serveCluster(t *testing.T, client kubernetes.Interface, change func(*Config), upstream ...netip.Addr) string {
+	t.Helper()
 	var text strings.Builder
 	for _, a := range upstream {
 		fmt.Fprintf(&text, "nameserver %s\n", a)
@@ -105,11 +119,14 @@ func serveTest(t *testing.T, upstream ...netip.Addr) string {
 	if err := os.WriteFile(resolvConf, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	factory := testInformers(t)
-	s, err := New(Config{
+	factory := informer.New(client)
+	c := Config{
 		Addrs: []netip.Addr{netip.MustParseAddr("127.153.0.1"), netip.IPv6Loopback()}, ServiceIPs: []netip.Addr{netip.MustParseAddr("10.43.0.10")}, Domain: "cluster.local",
 		ClusterRanges: []netip.Prefix{netip.MustParsePrefix("10.42.0.0/15")}, ResolvConf: resolvConf, Informers: factory, Log: slog.New(slog.DiscardHandler),
-	})
+		ConfigMaps: informer.ConfigMaps(factory).Informer(), Recorder: &record.FakeRecorder{},
+	}
+	change(&c)
+	s, err := New(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
@@ -44,6 +45,7 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 		components.Go(func() error { return n.proxy.ServeStatus(ctx) })
 	}
 	n.dns, err = dns.New(dns.Config{
+		ConfigMaps: n.configMaps(ctx, clients, components), Recorder: clients.Recorder("cluster-dns", n.cfg.Cluster.Node),
 		Addrs: n.cfg.Cluster.NodeAddrs(), ServiceIPs: n.cfg.Cluster.DNSAddrs(), Domain: c.Domain, ClusterRanges: n.cfg.Cluster.Ranges.All(),
 		ForeignPods: !n.cfg.BuiltInIPAM, Observer: n.cfg.Observer, ResolvConf: c.ResolvConf, Informers: clients.Informers, Log: n.cfg.Log,
 	})
@@ -57,6 +59,16 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 		return nil
 	}
 	return n.makePolicies(ctx, clients, components)
+}
+
+// configMaps returns an informer that has the Corefile. An agent may not list other ConfigMaps.
+func (n *Network) configMaps(ctx context.Context, clients *kubeclient.Set, components *errgroup.Group) cache.SharedIndexInformer {
+	if !n.cfg.Agent {
+		return informer.ConfigMaps(clients.Informers).Informer()
+	}
+	own := dns.NewCorefileInformer(clients.Services)
+	components.Go(func() error { own.RunWithContext(ctx); return nil })
+	return own
 }
 
 // remoteAPIServers returns the address at which this worker node reaches the control plane. It returns nil on a control

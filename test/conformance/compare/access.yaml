@@ -51,8 +51,12 @@ exceptions:
   reason: Nodes' serving certificates are approved automatically.
 - match: '^role kube-system/proa:controller:cluster-dns-controller \S+ (services|endpoints kube-dns$|endpointslices\.)'
   reason: A controller maintains the kube-dns Service, because the DNS servers are not pods.
+- match: '^role kube-system/proa:controller:cluster-dns-controller create configmaps$'
+  reason: That controller creates the ConfigMap coredns, as kubeadm does.
+- match: '^role kube-system/proa:node-services (get|list|watch) configmaps coredns$|^binding kube-system/proa:node-services '
+  reason: A node's DNS server reads the Corefile, which a CoreDNS pod gets as a volume.
 - match: '^binding \S*/proa:controller:\S+ of proa:controller:\S+ to ServiceAccount kube-system/(certificate|cluster-dns)-controller$'
-  reason: The bindings of those two roles.
+  reason: The bindings of the two controllers' roles.
 
 objects:
 - send: POST /api/v1/namespaces

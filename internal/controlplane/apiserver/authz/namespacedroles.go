@@ -25,8 +25,9 @@ var namespacedRoles = []struct {
 	{metav1.NamespaceSystem, "system:controller:bootstrap-signer", "s:kube-system/bootstrap-signer", []string{read + ` | "" | secrets`}},
 	{metav1.NamespacePublic, "system:controller:bootstrap-signer", "s:kube-system/bootstrap-signer",
 		[]string{read + ` | "" | configmaps`, `update | "" | configmaps | cluster-info`, eventRule}},
+	{metav1.NamespaceSystem, nodeServices, "u:" + nodeServices, []string{read + ` | "" | configmaps | coredns`}},
 	{metav1.NamespaceSystem, "proa:controller:cluster-dns-controller", "s:kube-system/cluster-dns-controller", []string{
-		`create | "" | services`,
+		`create | "" | services configmaps`,
 		`get update patch | "" | services | kube-dns`,
 		`delete | "" | endpoints | kube-dns`,
 		`create update delete | discovery.k8s.io | endpointslices`}},

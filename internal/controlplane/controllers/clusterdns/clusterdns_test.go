@@ -82,7 +82,7 @@ func TestServiceIsManagedUntilItGetsASelector(t *testing.T) {
 	const addr = "10.43.0.10"
 	s := apitest.Start(t, func(c *apiserver.Config) { c.ServiceCIDRs = []netip.Prefix{netip.MustParsePrefix("10.43.0.0/16")} })
 	factory, start := s.Informers(t)
-	loop, err := New(s.Client, factory, []netip.Addr{netip.MustParseAddr(addr)})
+	loop, err := New(s.Client, factory, []netip.Addr{netip.MustParseAddr(addr)}, "cluster.local")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Package clusterdns maintains the kube-dns Service in kube-system, through which pods reach the nodes' DNS resolvers.
 // Its cluster IP is in every pod's resolv.conf. To use another resolver, add a selector to the Service; the controller
-// then stops managing its endpoints.
+// then stops managing its endpoints. It also creates the ConfigMap with the default Corefile.
 package clusterdns
 
 import (
@@ -19,6 +19,7 @@ import (
 	discoverylisters "k8s.io/client-go/listers/discovery/v1"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/corefile"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -29,16 +30,21 @@ type controller struct {
 	endpoints corelisters.EndpointsLister
 	nodes     corelisters.NodeLister
 	slices    discoverylisters.EndpointSliceLister
+
+	domain      string
+	configMaps  corelisters.ConfigMapLister
+	hadCorefile bool // the ConfigMap has existed since this controller started
 }
 
-// New returns a controller for a Service with the given addresses, one per IP family.
-func New(client kubernetes.Interface, factory informer.Factory, ips []netip.Addr) (*reconcile.Loop, error) {
+// New returns a controller for a Service with the given addresses, one per IP family, in a cluster with the given domain.
+func New(client kubernetes.Interface, factory informer.Factory, ips []netip.Addr, domain string) (*reconcile.Loop, error) {
 	if len(ips) == 0 {
 		return nil, errors.New("clusterdns: the service needs an address")
 	}
 	slices := informer.EndpointSlices(factory)
 	c := &controller{client: client, ips: ips, services: informer.Services(factory).Lister(), nodes: informer.Nodes(factory).Lister(), slices: slices.Lister()}
 	c.endpoints = informer.Endpoints(factory).Lister()
+	c.domain, c.configMaps = domain, informer.ConfigMaps(factory).Lister()
 	loop := reconcile.New("clusterdns", 1, c.reconcile)
 	only := func(mine bool) []string {
 		if mine {
@@ -88,8 +94,21 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 		return fmt.Errorf("update endpoints of service %s: %w", service, err)
 	}
 	if have.Spec.Selector == nil {
-		return c.removeSelected(ctx)
+		return errors.Join(c.removeSelected(ctx), c.createCorefile(ctx))
 	}
+	return nil
+}
+
+// createCorefile creates the default ConfigMap for scripts to edit. It does so once per start, so that users can delete
+// the ConfigMap and create their own.
+func (c *controller) createCorefile(ctx context.Context) error {
+	if _, err := c.configMaps.ConfigMaps(namespace).Get(corefile.ConfigMap); err != nil && !c.hadCorefile {
+		want := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: corefile.ConfigMap}, Data: corefile.Default(c.domain)}
+		if _, err := c.client.CoreV1().ConfigMaps(namespace).Create(ctx, want, metav1.CreateOptions{}); ignore(apierrors.IsAlreadyExists, err) != nil {
+			return fmt.Errorf("create ConfigMap %s: %w", want.Name, err)
+		}
+	}
+	c.hadCorefile = true
 	return nil
 }
 

@@ -1,0 +1,52 @@
+package corefile
+
+import (
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Where kubeadm keeps the Corefile, and the Service through which pods reach cluster DNS.
+const (
+	Namespace = metav1.NamespaceSystem
+	ConfigMap = "coredns"
+	Key       = "Corefile"
+	Service   = "kube-dns"
+)
+
+// ExternalAnnotation, with the value "true", marks a ConfigMap that is meant only for a CoreDNS that runs as pods.
+const ExternalAnnotation = "proa.dev/external-coredns"
+
+// ForBuiltIn reports whether the ConfigMap configures the built-in DNS servers. The Service may be nil.
+func ForBuiltIn(c *v1.ConfigMap, service *v1.Service) bool {
+	return c.Annotations[ExternalAnnotation] != "true" && (service == nil || service.Spec.Selector == nil)
+}
+
+// Default returns the data of a new cluster's ConfigMap. It has kubeadm's layout, because scripts edit it by matching lines.
+func Default(domain string) map[string]string {
+	return map[string]string{Key: strings.ReplaceAll(`.:53 {
+    errors
+    health {
+       lameduck 5s
+    }
+    ready
+    kubernetes DOMAIN in-addr.arpa ip6.arpa {
+       pods insecure
+       fallthrough in-addr.arpa ip6.arpa
+       ttl 5
+    }
+    prometheus :9153
+    forward . /etc/resolv.conf {
+       max_concurrent 1000
+    }
+    cache 30 {
+       disable success DOMAIN
+       disable denial DOMAIN
+    }
+    loop
+    reload
+    loadbalance
+}
+`, "DOMAIN", domain)}
+}

@@ -1,0 +1,82 @@
+package corefile
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestErrorsNameTheLineAndTheKey(t *testing.T) {
+	in := func(plugins string) string { return ".:53 {\n" + plugins + "\n}" }
+	for _, c := range [][2]string{
+		{"# nothing", "no server block"},
+		{". {\nlog", `line 1: ".": the closing brace`},
+		{in("}"), `line 3: unexpected "}"`},
+		{in("a { b { c } }"), `line 2: unexpected "{"`},
+		{in(`log . "open`), "line 2: unexpected"},
+		{in("log") + "\n" + in("log"), "already has a server block"},
+		{in("log") + "\nimport /etc/coredns/*.server", `line 4: "import"`},
+		{"import x\n" + in("log"), `line 1: "import"`},
+		{"(snippet) {\n}", `"(snippet)"`},
+		{".:5353 {\n}", "port 53"},
+		{"tls://. {\n}", "port 53"},
+		{in("log\nautopath @kubernetes"), `line 3: "autopath": the plugin is not supported`},
+		{in("\x1b[2J"), `"\x1b[2J"`},
+		{in("hosts\nhosts"), `line 3: "hosts": can only be used once`},
+		{in("hosts /var/hosts"), `"/var/hosts"`},
+		{in("hosts {\n10.0.0.256 a\n}"), `line 3: "10.0.0.256"`},
+		{in("forward ."), `"forward": wrong number`},
+		{in("forward . /var/resolv.conf"), `"/var/resolv.conf"`},
+		{in("forward . {$SERVER}"), "environment variables"},
+		{in("forward . 192.0.2.1 {\nnext NXDOMAIN\n}"), `line 3: "next"`},
+		{in("kubernetes cluster.local {\npods verified\n}"), `line 3: "pods": "verified"`},
+		{in("kubernetes in-addr.arpa"), "cluster domain"},
+		{in("cache -1"), `"cache": "-1"`},
+		{in("cache {\nserve_stale\n}"), `"serve_stale"`},
+		{in("loadbalance weighted w"), `"weighted w"`},
+		{in("log . {/forward/upstream}"), "{/forward/upstream}"},
+		{in("rewrite edns0 subnet set 24 56"), `"edns0"`},
+		{in("rewrite name regex (a) {2}"), "no group {2}"},
+		{in("rewrite name regex ( a"), "regular expression"},
+		{in("rewrite name suffix a b answer"), `"answer"`},
+		{in("rewrite ttl a 9-3"), `"3"`},
+	} {
+		if _, err := Parse(map[string]string{Key: c[0]}); err == nil || !strings.Contains(err.Error(), c[1]) {
+			t.Errorf("%q: got %v, want %s", c[0], err, c[1])
+		}
+	}
+}
+
+func TestLineEndingsAndCommentsDoNotMatter(t *testing.T) {
+	data := Default("cluster.local")
+	want, err := Parse(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, ending := range []string{"\r\n", " # { \"\n\n"} {
+		if got, err := Parse(map[string]string{Key: "\ufeff" + strings.ReplaceAll(data[Key], "\n", ending)}); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %+v, %v", ending, got, err)
+		}
+	}
+}
+
+func TestCIDRsAreReverseZones(t *testing.T) {
+	got, err := parseZones([]string{"10.2.0.0/15:53", "fd00::/8", "0.0.0.0/0"}, nil)
+	if want := (Zones{"2.10.in-addr.arpa.", "3.10.in-addr.arpa.", "d.f.ip6.arpa.", "in-addr.arpa."}); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+// FuzzParse checks that nothing panics. Its seeds are a Corefile with each run of up to three words left out.
+func FuzzParse(f *testing.F) {
+	words := strings.Split(Default("cluster.local")[Key]+`a { rewrite stop name regex (.*) {1}.b answer name (.*) {1} }
+		b { rewrite ttl a 1-2 } c { rewrite type A MX } d { log . "{name}" { class all } } e { hosts f e { ::1 e } cache { denial 1 2 3 } }`, " ")
+	words = slices.DeleteFunc(words, func(w string) bool { return w == "" })
+	for i := range words {
+		for j := i + 1; j <= min(i+3, len(words)); j++ {
+			f.Add(strings.Join(slices.Concat(words[:i], words[j:]), " "))
+		}
+	}
+	f.Fuzz(func(_ *testing.T, text string) { _, _ = Parse(map[string]string{Key: text}) })
+}

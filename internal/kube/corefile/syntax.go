@@ -1,0 +1,127 @@
+package corefile
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// directive is a line of words, with the lines in its braces.
+type directive struct {
+	line int
+	name string
+	args []string
+	body []*directive
+}
+
+var (
+	tokenPattern = regexp.MustCompile(`\n|#.*|"(?:[^"\\]|\\.)*"|[^\s#]+`)
+
+	errUnsupported = errors.New("not supported")
+	errArguments   = errors.New("wrong number of arguments")
+)
+
+// maxDepth allows for braces around a server block's plugins, and around a plugin's options.
+const maxDepth = 2
+
+// parseSyntax returns a directive whose body has the server blocks. CoreDNS's own parser is unsuitable, because it
+// would let a ConfigMap read this process's environment and the host's files.
+func parseSyntax(text string) (*directive, error) {
+	open, line := []*directive{{}}, 1
+	var current *directive // the directive that the next word continues
+	for _, token := range tokenPattern.FindAllString(strings.TrimPrefix(text, "\ufeff"), -1) {
+		parent := open[len(open)-1]
+		switch {
+		case token[0] == '#':
+		case token == "\n":
+			if len(open) > 1 { // a server block's zones and brace may be on several lines
+				current = nil
+			}
+		case token == "{" && current != nil && len(open) <= maxDepth:
+			open, current = append(open, current), nil
+		case token == "}" && len(open) > 1:
+			open, current = open[:len(open)-1], nil
+		case token == "{", token == "}", token[0] == '"' && !strings.HasSuffix(token[1:], `"`):
+			return nil, fmt.Errorf("line %d: unexpected %.64q", line, token)
+		case strings.Contains(token, "{$"), strings.Contains(token, "{%"):
+			return nil, fmt.Errorf("line %d: %.64q: environment variables are not supported", line, token)
+		case current == nil:
+			current = &directive{line: line, name: unquote(token)}
+			parent.body = append(parent.body, current)
+		default:
+			current.args = append(current.args, unquote(token))
+		}
+		line += strings.Count(token, "\n")
+	}
+	switch {
+	case len(open) > 1:
+		return nil, open[len(open)-1].locate(errors.New("the closing brace is missing"))
+	case current != nil:
+		return nil, current.locate(errors.New("not a server block with braces"))
+	}
+	return open[0], nil
+}
+
+func unquote(token string) string {
+	if token[0] != '"' {
+		return token
+	}
+	return strings.ReplaceAll(token[1:len(token)-1], `\"`, `"`)
+}
+
+// locatedError is an error that already names its line.
+type locatedError struct{ error }
+
+func (d *directive) locate(err error) error {
+	if err == nil || errors.As(err, new(locatedError)) {
+		return err
+	}
+	return locatedError{fmt.Errorf("line %d: %.64q: %w", d.line, d.name, err)}
+}
+
+// each calls parse for each line of the body, and adds the line's number and name to an error.
+func (d *directive) each(parse func(*directive) error) error {
+	for _, child := range d.body {
+		if err := parse(child); err != nil {
+			return child.locate(err)
+		}
+	}
+	return nil
+}
+
+func (d *directive) wantArgs(least, most int) error {
+	if len(d.args) < least || len(d.args) > most {
+		return errArguments
+	}
+	return nil
+}
+
+// text returns the arguments as one string, which is invalid as a number or keyword unless there is exactly one.
+func (d *directive) text() string { return strings.Join(d.args, " ") }
+
+func oneOf(word string, allowed ...string) error {
+	if !slices.Contains(allowed, word) {
+		return fmt.Errorf("%.64q is not supported; want %s", word, strings.Join(allowed, " or "))
+	}
+	return nil
+}
+
+func number(text string, least, most uint32) (uint32, error) {
+	n, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || uint32(n) < least || uint32(n) > most {
+		return 0, fmt.Errorf("%.64q is not a number from %d to %d", text, least, most)
+	}
+	return uint32(n), nil
+}
+
+func duration(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return 0, fmt.Errorf("%.64q is not a duration", text)
+	}
+	return d, nil
+}

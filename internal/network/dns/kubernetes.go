@@ -1,0 +1,58 @@
+package dns
+
+import (
+	"context"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"github.com/proa-project/proa/internal/kube/corefile"
+)
+
+// withKubernetes serves cluster names. The target of an ExternalName Service is a new query to all blocks, so that stub
+// domains, hosts and rewrites apply to it.
+func (s *Server) withKubernetes(k *corefile.Kubernetes, all blocks, next handler) handler {
+	return func(ctx context.Context, q query) (*dns.Msg, error) {
+		matched := k.Zones.Match(q.Name)
+		if matched == "" {
+			return next(ctx, q)
+		}
+		zone := s.zoneFor(k, matched)
+		found, inCluster := s.lookup(ctx, zone, q.Question)
+		if !inCluster {
+			found.Rcode = dns.RcodeNameError
+		}
+		// Reverse queries for the cluster's own addresses never leave the node.
+		if found.Rcode == dns.RcodeNameError && k.Fallthrough.Contain(q.Name) && (!inCluster || !corefile.IsReverse(matched)) {
+			return next(ctx, q)
+		}
+		m := &dns.Msg{MsgHdr: dns.MsgHdr{Rcode: found.Rcode, Authoritative: found.ExternalAlias == ""}, Answer: found.Records, Extra: found.Extra}
+		switch {
+		case len(m.Answer) == 0:
+			m.Ns = []dns.RR{zone.SOA()}
+			m.Ns[0].Header().Name = matched
+		case found.ExternalAlias != "" && q.aliases < maxAliases:
+			q.Name, q.aliases = found.ExternalAlias, q.aliases+1
+			m.Answer = append(m.Answer, s.resolve(ctx, all, q).Answer...) // as in CoreDNS, the CNAME alone is a success too
+		}
+		return m, nil
+	}
+}
+
+func (s *Server) zoneFor(k *corefile.Kubernetes, matched string) *Zone {
+	current, _ := s.current()
+	zone := *current
+	zone.Domain, zone.TTL, zone.NoPods = strings.TrimSuffix(matched, "."), k.TTL, !k.Pods
+	if matched == "." || corefile.IsReverse(matched) {
+		zone.Domain = k.Domain()
+	}
+	return &zone
+}
+
+func (s *Server) lookup(ctx context.Context, zone *Zone, q dns.Question) (found Answer, inCluster bool) {
+	if s.lookups.Acquire(ctx, 1) != nil {
+		return Answer{Rcode: dns.RcodeServerFailure}, true
+	}
+	defer s.lookups.Release(1)
+	return zone.Resolve(q)
+}
