@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 )
 
 // interPodAffinity holds per-domain pod counts for checking required (anti-)affinity. It covers the terms of both the
@@ -117,9 +116,6 @@ func (p *placement) satisfiesAffinity(n *node) bool {
 	return satisfied || a.matches == 0 && matchesAll(p.class.pod.requiredAffinity, p.pod.Pod)
 }
 
-// hardAffinityWeight is the score weight applied when an existing pod's required affinity term matches the incoming pod.
-const hardAffinityWeight = 1
-
 // affinityScores holds, for each topology key, the per-domain sum of the weights of matching pod affinity terms.
 type affinityScores []domainCounts
 
@@ -131,9 +127,9 @@ func (s *affinityScores) add(c *Cluster, t *affinityTerm, weight int64, n *node)
 
 // count updates the scores when another pod is added to node n (change = 1) or removed from it (change = -1). It applies the
 // incoming pod's preferred terms to the other pod, and the other pod's terms to the incoming pod.
-func (s *affinityScores) count(c *Cluster, pod, other *podInfo, n *node, change int64) {
-	s.countPreferred(c, pod, other, n, change)
-	s.countExisting(c, pod, other, n, change)
+func (s *affinityScores) count(c *Cluster, class *equivalenceClass, other *podInfo, n *node, change int64) {
+	s.countPreferred(c, class.pod, other, n, change)
+	s.countExisting(c, class, other, n, change)
 }
 
 func (s *affinityScores) countPreferred(c *Cluster, pod, other *podInfo, n *node, change int64) {
@@ -144,14 +140,14 @@ func (s *affinityScores) countPreferred(c *Cluster, pod, other *podInfo, n *node
 	}
 }
 
-func (s *affinityScores) countExisting(c *Cluster, pod, other *podInfo, n *node, change int64) {
+func (s *affinityScores) countExisting(c *Cluster, class *equivalenceClass, other *podInfo, n *node, change int64) {
 	if len(other.requiredAffinity)+len(other.preferredAffinity) == 0 {
 		return
 	}
-	var namespace labels.Set = c.namespaces[pod.Namespace]
+	pod, namespace := class.pod, c.namespaces[class.pod.Namespace]
 	for i := range other.requiredAffinity {
 		if t := &other.requiredAffinity[i]; t.matches(pod.Pod, namespace) {
-			s.add(c, t, change*hardAffinityWeight, n)
+			s.add(c, t, change*class.profile.HardAffinityWeight, n)
 		}
 	}
 	for i := range other.preferredAffinity {

@@ -67,18 +67,18 @@ func (s *Scheduler) bind(ctx, waiting context.Context, b *binding) {
 		if err := s.bindClaims(waiting, b); err != nil {
 			return err
 		}
-		return s.timed("Bind", func() error { return s.bindPod(ctx, pod, b.node) })
+		return s.timed(b.pod, "Bind", func() error { return s.bindPod(ctx, pod, b.node) })
 	})
 	if err == nil {
 		bindingDuration.Observe(s.config.Clock.Since(began).Seconds())
-		s.countScheduled(b.attempt)
-		s.config.Recorder.Eventf(pod, v1.EventTypeNormal, "Scheduled", "Successfully assigned %s/%s to %s", pod.Namespace, pod.Name, b.node)
+		s.countScheduled(pod, b.attempt)
+		s.config.recorderFor(b.pod).Eventf(pod, v1.EventTypeNormal, "Scheduled", "Successfully assigned %s/%s to %s", pod.Namespace, pod.Name, b.node)
 		return
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	s.countAttempt(resultError, b.attempt.began)
+	s.countAttempt(pod, resultError, b.attempt.began)
 	contain.Do(component, keyOf(pod), func() { b.reserved.release(ctx) })
 	s.send(ctx, keyOf(pod), func() { s.forgetAssumed(b, err) })
 }
@@ -87,7 +87,7 @@ func (s *Scheduler) bindClaims(waiting context.Context, b *binding) error {
 	if len(b.reserved) == 0 {
 		return nil
 	}
-	err := s.timed("PreBind", func() error { return b.reserved.bind(waiting, b.pod, s.config.Recorder) })
+	err := s.timed(b.pod, "PreBind", func() error { return b.reserved.bind(waiting, b.pod, s.config.recorderFor(b.pod)) })
 	b.abort(cmp.Or(err, errClaimsBound))
 	if err != nil || errors.Is(b.cause(), errClaimsBound) {
 		return err

@@ -12,12 +12,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 )
 
 // equivalenceClass caches the results shared by all pods that differ only in name and requests, such as the replicas of
 // a workload. The results are computed for the first such pod and then updated incrementally as assigned pods change,
 // so the cost of scheduling a pod does not depend on the number of pods in the cluster.
 type equivalenceClass struct {
+	profile        *profile.Profile
 	pod            *podInfo // the first pod of the class, with namespace selectors resolved
 	nodeAffinity   nodeaffinity.RequiredNodeAffinity
 	preferredNodes *nodeaffinity.PreferredSchedulingTerms // nil if there are none
@@ -104,7 +107,7 @@ func equalOrNil(a, b *v1.Affinity) bool {
 // classOf returns the equivalence class of a pod.
 func (c *Cluster) classOf(r PodRequest) *equivalenceClass {
 	hash := hashOf(r.Pod)
-	if class, ok := c.classes[hash]; ok && areEquivalent(class.pod.Pod, r.Pod) {
+	if class, ok := c.classes[hash]; ok && class.profile == r.profile() && areEquivalent(class.pod.Pod, r.Pod) {
 		return class
 	}
 	if len(c.topologies) > maxTopologies {
@@ -128,20 +131,24 @@ func (c *Cluster) classOf(r PodRequest) *equivalenceClass {
 // whether the class may be cached for other pods.
 func (c *Cluster) newClass(r PodRequest) (class *equivalenceClass, final bool) {
 	class = &equivalenceClass{pod: newPodInfo(r.Pod), nodeAffinity: nodeaffinity.GetRequiredNodeAffinity(r.Pod), nodeNames: requiredNodeNames(r.Pod), images: imageNames(r.Pod)}
+	class.profile = r.profile()
+	if !class.profile.Filters["NodeAffinity"] {
+		class.nodeNames = nil
+	}
 	class.pod.resolve(c.namespaces)
 	if a := r.Pod.Spec.Affinity; a != nil && a.NodeAffinity != nil && len(a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution) > 0 {
 		// Terms that cannot be parsed are ignored.
 		class.preferredNodes, _ = nodeaffinity.NewPreferredSchedulingTerms(a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution)
 	}
 	selector, final := r.defaultSelector()
-	class.required = constraintCounts{c.newSpreadCounts(class, hardConstraints(r.Pod)), c.newInterPodAffinity(class.pod)}
-	class.preferred = c.newSpreadCounts(class, softConstraints(r.Pod, selector))
+	class.required = constraintCounts{c.newSpreadCounts(class, class.constraints(selector, v1.DoNotSchedule)), c.newInterPodAffinity(class.pod)}
+	class.preferred = c.newSpreadCounts(class, class.constraints(selector, v1.ScheduleAnyway))
 	for i := range class.required.spread {
 		class.required.spread[i].countNodes(class, c.existingNodes())
 	}
 	for p := range c.podsRelatedByAffinity(class.pod) {
 		class.required.affinity.count(c, class.pod, p.podInfo, p.node, 1)
-		class.affinity.count(c, class.pod, p.podInfo, p.node, 1)
+		class.affinity.count(c, class, p.podInfo, p.node, 1)
 	}
 	return class, final
 }
@@ -153,7 +160,7 @@ func (e *equivalenceClass) count(c *Cluster, p *podInfo, n *node, change int64) 
 	for i := range e.preferred {
 		e.preferred[i].count(e, p, n, change)
 	}
-	e.affinity.count(c, e.pod, p, n, change)
+	e.affinity.count(c, e, p, n, change)
 }
 
 func (r *constraintCounts) count(c *Cluster, class *equivalenceClass, p *podInfo, n *node, change int64) {
@@ -188,6 +195,9 @@ func (e *equivalenceClass) computeFacts(n *node) *nodeFacts {
 	}
 	if e.preferredNodes != nil {
 		f.preference = e.preferredNodes.Score(n.object)
+	}
+	if added := e.profile.PreferredNodes; added != nil {
+		f.preference += added.Score(n.object)
 	}
 	return f
 }

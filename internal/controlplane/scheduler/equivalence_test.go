@@ -77,7 +77,7 @@ func TestEquivalenceClassesAreUpToDate(t *testing.T) {
 			}
 		}
 		for _, n := range c.existingNodes() {
-			if s := n.scored; s.valid && s.score != leastAllocated(n, s.requests)+balancedAllocation(n, s.requests) {
+			if s := n.scored; s.valid && s.score != fitScore(n, s.requests)+balancedAllocation(n, s.requests) {
 				t.Fatalf("node %s has the score of an earlier state", n.name)
 			}
 		}

@@ -67,7 +67,7 @@ func (s *Scheduler) podChanged(old, now any) {
 		s.pendingPodTerminating(pod)
 		return
 	}
-	if _, assumed := s.cluster.NodeOf(pod.UID); assumed || pod.Spec.SchedulerName != Name {
+	if _, assumed := s.cluster.NodeOf(pod.UID); assumed || s.profileOf(pod) == nil {
 		return
 	}
 	if len(pod.Spec.SchedulingGates) > 0 {
@@ -125,7 +125,9 @@ func (s *Scheduler) podDeleted(o any) {
 }
 
 func (s *Scheduler) nodeStateChanged(helped Filters, nodeName string) {
-	s.queue.ClusterChanged(helped, func(p *podInfo, failed Filters) bool { return s.cluster.mayHelp(p, failed, nodeName) })
+	s.queue.ClusterChanged(helped, func(p *podInfo, failed Filters) bool {
+		return s.cluster.mayHelp(p, s.profileOf(p.Pod), failed, nodeName)
+	})
 }
 
 func (s *Scheduler) nodeChanged(old, now any) {

@@ -46,6 +46,7 @@ const (
 	rejectedByName
 	rejectedAsUnschedulable
 	rejectedByTaint
+	rejectedByProfile
 	rejectedByNodeAffinity
 )
 
@@ -54,18 +55,21 @@ var rejectionReasons = [][]Reason{
 	rejectedByName:          {{"node(s) didn't satisfy plugin(s) [NodeAffinity]", false, NodeAffinity}},
 	rejectedAsUnschedulable: {{"node(s) were unschedulable", false, NodeUnschedulable}},
 	rejectedByTaint:         {{"node(s) had untolerated taint(s)", false, TaintToleration}},
+	rejectedByProfile:       {{"node(s) didn't match scheduler-enforced node affinity", false, NodeAffinity}},
 	rejectedByNodeAffinity:  {{"node(s) didn't match Pod's node affinity/selector", false, NodeAffinity}},
 }
 
 func (e *equivalenceClass) rejectionBy(n *node, facts *nodeFacts) rejection {
-	switch {
+	switch on := e.profile.Filters; {
 	case e.nodeNames != nil && !e.nodeNames.Has(n.name):
 		return rejectedByName
-	case n.object.Spec.Unschedulable && !tolerates(e.pod.Pod, &v1.Taint{Key: v1.TaintNodeUnschedulable, Effect: v1.TaintEffectNoSchedule}):
+	case n.object.Spec.Unschedulable && on["NodeUnschedulable"] && !tolerates(e.pod.Pod, &v1.Taint{Key: v1.TaintNodeUnschedulable, Effect: v1.TaintEffectNoSchedule}):
 		return rejectedAsUnschedulable
-	case !facts.toleratesTaints:
+	case !facts.toleratesTaints && on["TaintToleration"]:
 		return rejectedByTaint
-	case !facts.matchesAffinity:
+	case e.profile.RequiredNodes != nil && on["NodeAffinity"] && !e.profile.RequiredNodes.Match(n.object):
+		return rejectedByProfile
+	case !facts.matchesAffinity && on["NodeAffinity"]:
 		return rejectedByNodeAffinity
 	}
 	return notRejected
@@ -92,22 +96,22 @@ type filter func(p *placement, n *node) []Reason
 // applicableFilters returns the filters that can reject a node for the pod, in the order in which they run. Only the reasons
 // of the first filter that rejects a node are reported.
 func (p *placement) applicableFilters() []filter {
-	filters := make([]filter, 0, 7)
+	filters, on := make([]filter, 0, 7), p.class.profile.Filters
 	add := func(f filter, applies bool) {
 		if applies {
 			filters = append(filters, f)
 		}
 	}
 	add(filterNode, true)
-	add(filterHostPorts, len(p.pod.ports) > 0)
-	add(filterResources, true)
+	add(filterHostPorts, len(p.pod.ports) > 0 && on["NodePorts"])
+	add(filterResources, on["NodeResourcesFit"])
 	add(filterDisks, len(p.conflictingDisks) > 0)
 	add(filterVolumeConflicts, p.volumes.limits != nil)
 	add(filterClaims[VolumeLimiter], len(p.request.Claims) > 0)
-	add(filterTopologySpread, len(p.required.spread) > 0)
-	add(filterPodAffinity, true) // other pods' anti-affinity may select this pod
+	add(filterTopologySpread, len(p.required.spread) > 0 && on["PodTopologySpread"])
+	add(filterPodAffinity, on["InterPodAffinity"]) // other pods' anti-affinity may select this pod
 	add(filterClaims[DeviceAllocator], len(p.request.Claims) > 0)
-	add(filterDeclaredFeatures, len(p.features) > 0)
+	add(filterDeclaredFeatures, len(p.features) > 0 && on["NodeDeclaredFeatures"])
 	return filters
 }
 
@@ -213,6 +217,9 @@ func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	for name, request := range want.others {
 		if request <= all.others[name]-used.others[name] {
 			continue // the request fits, so skip building the "Insufficient" reasons, which allocates
+		}
+		if p.request.profile().Fit.Ignores(name) {
+			continue
 		}
 		if all.others[name] == 0 && p.request.isProvidedByClaims(name) {
 			continue // DRA devices provide this resource, and filterClaims checks them

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/component-base/metrics"
 	"k8s.io/component-base/metrics/legacyregistry"
 )
@@ -71,9 +72,9 @@ const (
 )
 
 // countAttempt records an attempt that began at the given time and has just ended.
-func (s *Scheduler) countAttempt(result string, began time.Time) {
-	scheduleAttempts.WithLabelValues(result, Name).Inc()
-	attemptDuration.WithLabelValues(result, Name).Observe(s.config.Clock.Since(began).Seconds())
+func (s *Scheduler) countAttempt(pod *v1.Pod, result string, began time.Time) {
+	scheduleAttempts.WithLabelValues(result, pod.Spec.SchedulerName).Inc()
+	attemptDuration.WithLabelValues(result, pod.Spec.SchedulerName).Observe(s.config.Clock.Since(began).Seconds())
 }
 
 // attempt is one attempt to schedule a pod.
@@ -87,8 +88,8 @@ type attempt struct {
 const manyAttempts = 15
 
 // countScheduled records an attempt that has bound its pod.
-func (s *Scheduler) countScheduled(a attempt) {
-	s.countAttempt(resultScheduled, a.began)
+func (s *Scheduler) countScheduled(pod *v1.Pod, a attempt) {
+	s.countAttempt(pod, resultScheduled, a.began)
 	endToEndDuration.Observe(s.config.Clock.Since(a.began).Seconds())
 	podAttempts.Observe(float64(a.count))
 	label := strconv.Itoa(a.count)
@@ -99,13 +100,13 @@ func (s *Scheduler) countScheduled(a attempt) {
 }
 
 // timed runs a step of scheduling, and records its duration under the name of kube-scheduler's extension point.
-func (s *Scheduler) timed(point string, step func() error) error {
+func (s *Scheduler) timed(pod *v1.Pod, point string, step func() error) error {
 	began, status := s.config.Clock.Now(), "Success"
 	err := step()
 	if err != nil {
 		status = "Error"
 	}
-	stepDuration.WithLabelValues(point, status, Name).Observe(s.config.Clock.Since(began).Seconds())
+	stepDuration.WithLabelValues(point, status, pod.Spec.SchedulerName).Observe(s.config.Clock.Since(began).Seconds())
 	return err
 }
 

@@ -13,11 +13,14 @@ const (
 	percentStep        = 125 // the share of nodes to find drops by one percentage point per this many nodes
 )
 
-func feasibleNodesToFind(nodes int) int {
+func feasibleNodesToFind(nodes, percent int) int {
 	if nodes < minFeasibleNodes {
 		return nodes
 	}
-	return max(minFeasibleNodes, nodes*max(maxFeasiblePercent-nodes/percentStep, minFeasiblePercent)/100)
+	if percent == 0 {
+		percent = max(maxFeasiblePercent-nodes/percentStep, minFeasiblePercent)
+	}
+	return max(minFeasibleNodes, nodes*percent/100)
 }
 
 // Place selects a node for the pod. If no node fits, it returns a FitError with each node's reasons. The FitError is valid only
@@ -61,7 +64,7 @@ func (p *placement) feasibleNamed() (feasible []*node) {
 func (p *placement) findFeasible() (feasible []*node, reasons [][]Reason) {
 	c := p.cluster
 	nodes := c.existingNodes()
-	most, next := feasibleNodesToFind(len(nodes)), c.nextStart%max(1, len(nodes))
+	most, next := feasibleNodesToFind(len(nodes), p.class.profile.NodesPercent), c.nextStart%max(1, len(nodes))
 	feasible, reasons = c.scratch.feasible[:0], slices.Grow(c.scratch.reasons[:0], len(nodes))[:len(nodes)]
 	for left := len(nodes); left > 0 && len(feasible) < most; left-- {
 		if own := p.filter(nodes[next]); len(own) == 0 {

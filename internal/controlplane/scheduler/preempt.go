@@ -29,12 +29,6 @@ const (
 	SetNomination                     // set the field to the node chosen for preemption
 )
 
-// These constants limit how many candidate nodes a preemption examines.
-const (
-	minCandidates        = 100
-	minCandidatesPercent = 10
-)
-
 // Preempt looks for a node on which the pod fits once lower-priority pods are deleted, and chooses the node with the
 // lowest cost. It records the outcome in e.Preemption. The search starts at offset modulo the number of nodes.
 func (e *FitError) Preempt(budgets []*policyv1.PodDisruptionBudget, offset int) (*Preemption, Nomination) {
@@ -79,7 +73,8 @@ func (e *FitError) preemptionInProgress() bool {
 func (e *FitError) leastHarmful(budgets []*policyv1.PodDisruptionBudget, offset int) (best *Preemption) {
 	r := e.rejected
 	r.useBudgets(budgets)
-	wanted := max(minCandidates, r.resolvable*minCandidatesPercent/100)
+	limits := e.placement.request.profile()
+	wanted := max(limits.MinCandidates, r.resolvable*limits.MinCandidatesPercent/100)
 	first := offset % max(1, len(r.nodes))
 	for _, nodes := range [][]rejectedNode{r.nodes[first:], r.nodes[:first]} {
 		for i := range nodes {

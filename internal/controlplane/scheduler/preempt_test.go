@@ -204,15 +204,15 @@ func TestVictimTerminationRetriesPreemptor(t *testing.T) {
 	preempt(t, cluster, second)
 	cluster.RemovePod(freed.Victims[0].UID)
 	for pod, want := range map[*v1.Pod]bool{first: true, second: false, small: true, makePod("s", "2"): false, makePod("t", "2", priority(6)): true} {
-		if got := cluster.mayHelp(newPodInfo(pod), NodeResourcesFit, freed.Node); got != want {
+		if got := cluster.mayHelp(newPodInfo(pod), nil, NodeResourcesFit, freed.Node); got != want {
 			t.Errorf("%s: helped is %t", pod.Name, got)
 		}
 	}
-	if cluster.mayHelp(newPodInfo(second), NodeResourcesFit, "c") {
+	if cluster.mayHelp(newPodInfo(second), nil, NodeResourcesFit, "c") {
 		t.Error("a pod that waits for its victims is woken to preempt others")
 	}
 	cluster.SetPod(makePod("u", "4", on(freed.Node), priority(9)))
-	if !cluster.mayHelp(newPodInfo(first), NodeResourcesFit, "c") {
+	if !cluster.mayHelp(newPodInfo(first), nil, NodeResourcesFit, "c") {
 		t.Error("a pod whose room was taken is not woken to preempt again")
 	}
 }

@@ -7,13 +7,13 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 )
 
 // An unschedulable pod is retried, subject to backoff, when a cluster change may make it schedulable. Without such a
 // change, it is retried after maxUnschedulable.
 const (
-	initialBackoff   = time.Second
-	maxBackoff       = 10 * time.Second
 	maxUnschedulable = 5 * time.Minute
 )
 
@@ -34,6 +34,7 @@ const podsPerRound = 64
 // If the active heap is empty, Pop takes a pod from the backoff heap before its delay expires, because the delay exists
 // only to let other pods go first. Pods in errorBackoff always wait, because they would probably fail again.
 type Queue struct {
+	delays        *profile.Set
 	pods          map[types.UID]*queuedPod
 	active        podHeap // sorted by priority, then by namespace round-robin (see podsPerRound), then by arrival
 	backoff       podHeap // this heap and the next two are sorted by due time
@@ -72,7 +73,8 @@ type queuedPod struct {
 func NewQueue() *Queue {
 	byDue := func(a, b *queuedPod) bool { return a.due.Before(b.due) }
 	return &Queue{
-		pods: map[types.UID]*queuedPod{}, rejectedBy: map[Filters]int{}, lastTurns: map[string]uint64{}, incoming: map[inflow]int{},
+		delays: defaultProfiles(),
+		pods:   map[types.UID]*queuedPod{}, rejectedBy: map[Filters]int{}, lastTurns: map[string]uint64{}, incoming: map[inflow]int{},
 		active: podHeap{less: byPriority}, backoff: podHeap{less: bySecondDue}, errorBackoff: podHeap{less: byDue}, unschedulable: podHeap{less: byDue},
 	}
 }
@@ -208,7 +210,7 @@ func (q *Queue) AddFailed(uid types.UID, now time.Time) {
 	if p, ok := q.pods[uid]; ok {
 		q.detach(p)
 		p.errors++
-		p.due = now.Add(backoff(p.errors))
+		p.due = now.Add(q.delay(p.errors))
 		q.moveTo(&q.errorBackoff, p, "ScheduleAttemptFailure")
 	}
 }
@@ -227,7 +229,7 @@ func (q *Queue) ClusterChanged(changed Filters, mayHelp func(*podInfo, Filters) 
 	}
 	for _, p := range helped {
 		q.detach(p)
-		p.due = p.lastAttempt.Add(backoff(p.attempts))
+		p.due = p.lastAttempt.Add(q.delay(p.attempts))
 		q.moveTo(&q.backoff, p, "ClusterChange")
 	}
 }
@@ -260,12 +262,12 @@ func (q *Queue) NextDue() (at time.Time, ok bool) {
 	return at, ok
 }
 
-func backoff(attempts int) time.Duration {
-	d := initialBackoff
-	for ; attempts > 1 && d < maxBackoff; attempts-- {
+func (q *Queue) delay(attempts int) time.Duration {
+	d := q.delays.InitialBackoff
+	for ; attempts > 1 && d < q.delays.MaxBackoff; attempts-- {
 		d *= 2
 	}
-	return min(d, maxBackoff)
+	return min(d, q.delays.MaxBackoff)
 }
 
 // podHeap is a heap of queued pods. Each pod stores its heap index.

@@ -7,6 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/dynamic-resource-allocation/resourceclaim"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 )
 
 // The functions below correspond to kube-scheduler's queueing hints: they return the filters that may start to pass
@@ -71,9 +73,9 @@ func helpedByNodeUpdate(old, now *v1.Node) (f Filters) {
 
 // mayHelp reports whether a change on one node may make a pod schedulable. A pod rejected only for resources is retried
 // in three cases: it now fits on that node, it can preempt pods there, or it is nominated and its victims are gone.
-func (c *Cluster) mayHelp(p *podInfo, failed Filters, nodeName string) bool {
+func (c *Cluster) mayHelp(p *podInfo, own *profile.Profile, failed Filters, nodeName string) bool {
 	n := c.nodes[nodeName]
-	if failed != NodeResourcesFit || n == nil || n.object == nil || hasRoom(n, p) {
+	if failed != NodeResourcesFit || n == nil || n.object == nil || hasRoom(n, p, own) {
 		return true
 	}
 	for name := range p.requests.others {
@@ -88,7 +90,7 @@ func (c *Cluster) mayHelp(p *podInfo, failed Filters, nodeName string) bool {
 }
 
 // hasRoom reports whether a node has the resources for a pod, excluding those reserved for nominated pods.
-func hasRoom(n *node, p *podInfo) bool {
+func hasRoom(n *node, p *podInfo, own *profile.Profile) bool {
 	rest := node{allocatable: n.allocatable, requested: n.requested.clone(), pods: n.pods, maxPods: n.maxPods}
 	for _, other := range n.nominees {
 		if other.goesBefore(p) {
@@ -96,7 +98,7 @@ func hasRoom(n *node, p *podInfo) bool {
 			rest.maxPods--
 		}
 	}
-	return len(filterResources(&placement{pod: p}, &rest)) == 0
+	return len(filterResources(&placement{pod: p, request: PodRequest{Profile: own}}, &rest)) == 0
 }
 
 // claimChangeMayHelp reports whether to retry a pod after a volume or device change. If NodeResourcesFit was the only

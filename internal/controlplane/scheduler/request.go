@@ -2,15 +2,19 @@ package scheduler
 
 import (
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 )
 
 // PodRequest is a pod to schedule, with the constraints derived from other objects.
 type PodRequest struct {
-	Pod *v1.Pod
+	Pod     *v1.Pod
+	Profile *profile.Profile // nil means the default profile
 	// DefaultSelector returns the selector for the default spread constraints, built from the pod's Services and
 	// controller, or nil if it has neither. The boolean is false if one of those objects is not in the cache yet. If
 	// DefaultSelector is nil, no default constraints apply.
@@ -18,6 +22,15 @@ type PodRequest struct {
 	// Claims restrict the nodes on which the pod can run.
 	Claims []PodClaims
 	info   *podInfo // derived from Pod; nil if not computed yet
+}
+
+var defaultProfiles = sync.OnceValue(profile.Default)
+
+func (r PodRequest) profile() *profile.Profile {
+	if r.Profile == nil {
+		return defaultProfiles().ByName[Name]
+	}
+	return r.Profile
 }
 
 func (r PodRequest) defaultSelector() (selector labels.Selector, final bool) {

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,14 +15,15 @@ import (
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Name is the value of schedulerName in the pods that this scheduler is responsible for.
+// Name is the schedulerName of the default profile.
 const Name = "default-scheduler"
 
 // Config configures a Scheduler. Volumes and Devices are optional; without them, such claims do not restrict where a
-// pod can run. All other fields are required.
+// pod can run. All other fields are required unless noted.
 type Config struct {
 	Client    kubernetes.Interface
 	Informers informer.Factory
@@ -29,6 +31,16 @@ type Config struct {
 	Clock     clock.WithTicker
 	Volumes   Claims
 	Devices   Claims
+
+	Profiles  *profile.Set                    // nil means the default
+	Recorders map[string]record.EventRecorder // optional; they replace Recorder, by profile
+}
+
+func (c Config) recorderFor(pod *v1.Pod) record.EventRecorder {
+	if r, ok := c.Recorders[pod.Spec.SchedulerName]; ok {
+		return r
+	}
+	return c.Recorder
 }
 
 // Validate returns an error if a required field is missing.
@@ -66,16 +78,23 @@ func New(config Config) (*Scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.Profiles = cmp.Or(config.Profiles, defaultProfiles())
 	s := &Scheduler{
 		config: config, listers: listers, changes: make(chan change, 256), cluster: NewCluster(), queue: NewQueue(),
 		reporter: newStatusReporter(config), bindSlots: make(chan struct{}, maxBindings), gated: map[types.UID]bool{},
 		waiting: map[types.UID]*binding{},
 	}
+	s.queue.delays = config.Profiles
 	registerMetrics()
 	informer.Pods(config.Informers).Informer()
 	informer.Nodes(config.Informers).Informer()
 	informer.Namespaces(config.Informers).Informer()
 	return s, nil
+}
+
+// profileOf returns nil for a pod of another scheduler.
+func (s *Scheduler) profileOf(pod *v1.Pod) *profile.Profile {
+	return s.config.Profiles.ByName[pod.Spec.SchedulerName]
 }
 
 // Run schedules pods until ctx is canceled.
@@ -171,7 +190,7 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 		return false
 	}
 	if pod.DeletionTimestamp != nil {
-		s.config.Recorder.Event(pod.Pod, v1.EventTypeWarning, "FailedScheduling", "skip schedule deleting pod: "+keyOf(pod.Pod))
+		s.config.recorderFor(pod.Pod).Event(pod.Pod, v1.EventTypeWarning, "FailedScheduling", "skip schedule deleting pod: "+keyOf(pod.Pod))
 		s.queue.Remove(pod.UID)
 		return true
 	}
@@ -192,10 +211,10 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 	case errors.Is(err, ErrClaimsMissing):
 		s.queue.AddUnschedulable(pod.UID, DynamicResources, s.config.Clock.Now())
 	case err != nil:
-		s.countAttempt(resultError, began)
+		s.countAttempt(pod.Pod, resultError, began)
 		s.retryAfterError(pod.Pod, err)
 	case rejected != nil:
-		s.countAttempt(resultUnschedulable, began)
+		s.countAttempt(pod.Pod, resultUnschedulable, began)
 		s.commit(pod, func() { s.handleUnschedulable(ctx, pod.Pod, rejected) })
 	default:
 		s.commit(pod, func() { s.assume(ctx, pod, nodeName, request.Claims, began) })
@@ -205,7 +224,7 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 
 // place selects a node for the pod, or returns why there is none.
 func (s *Scheduler) place(r PodRequest) (nodeName string, rejected *FitError, err error) {
-	err = s.timed("Filter", func() error {
+	err = s.timed(r.Pod, "Filter", func() error {
 		nodeName, rejected = s.cluster.Place(r)
 		if d := r.devices(); d != nil && d.Err() != nil {
 			return fmt.Errorf(`running "DynamicResources" filter plugin: %w`, d.Err())
@@ -218,11 +237,11 @@ func (s *Scheduler) place(r PodRequest) (nodeName string, rejected *FitError, er
 // newRequest builds a PodRequest with the pod's default spread selector and claims. It returns a FitError if the claims or
 // the node affinity rule out every node.
 func (s *Scheduler) newRequest(pod *podInfo) (r PodRequest, rejected *FitError, err error) {
-	r = PodRequest{Pod: pod.Pod, info: pod}
-	if len(s.cluster.existingNodes()) > 1 {
+	r = PodRequest{Pod: pod.Pod, Profile: s.profileOf(pod.Pod), info: pod}
+	if len(s.cluster.existingNodes()) > 1 || !r.profile().SystemSpread {
 		r.DefaultSelector = func() (labels.Selector, bool) { return s.listers.defaultSelector(pod.Pod) }
 	}
-	if names := requiredNodeNames(pod.Pod); names != nil && len(names) == 0 {
+	if names := requiredNodeNames(pod.Pod); names != nil && len(names) == 0 && r.profile().Filters["NodeAffinity"] {
 		rejected = s.cluster.rejectAll(r, NodeAffinity, "pod affinity terms conflict")
 	}
 	for _, k := range s.config.claimKinds() {
@@ -245,7 +264,7 @@ func (s *Scheduler) newRequest(pod *podInfo) (r PodRequest, rejected *FitError, 
 func (s *Scheduler) assume(ctx context.Context, pod *podInfo, nodeName string, claims []PodClaims, began time.Time) {
 	reserved, err := reserve(ctx, claims, nodeName)
 	if err != nil {
-		s.countAttempt(resultError, began)
+		s.countAttempt(pod.Pod, resultError, began)
 		s.retryAfterError(pod.Pod, err)
 		return
 	}

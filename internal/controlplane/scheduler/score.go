@@ -12,20 +12,19 @@ const maxScore = 100
 // scorer sets the score of each node to a value between 0 and maxScore. It returns false if it does not apply to the
 // pod, or if all nodes are equal.
 type scorer struct {
-	weight int64
+	plugin string
 	score  func(p *placement, nodes []*node, scores []int64) bool
 }
 
-// scorers have the default weights of kube-scheduler.
+// scorers lists all scores but those of scoreResources. The pod's profile has their weights.
 var scorers = []scorer{
-	{3, scoreTaints},
-	{2, scoreNodeAffinity},
-	{1, scoreResources},
-	{2, scoreTopologySpread},
-	{2, scorePodAffinity},
-	{1, scoreImageLocality},
-	{1, scoreVolumes},
-	{2, scoreDevices},
+	{"TaintToleration", scoreTaints},
+	{"NodeAffinity", scoreNodeAffinity},
+	{"PodTopologySpread", scoreTopologySpread},
+	{"InterPodAffinity", scorePodAffinity},
+	{"ImageLocality", scoreImageLocality},
+	{"VolumeBinding", scoreVolumes},
+	{"DynamicResources", scoreDevices},
 }
 
 // bestNode returns the feasible node with the highest weighted score. Ties go to the first.
@@ -34,12 +33,14 @@ func (p *placement) bestNode(nodes []*node) *node {
 		return nodes[0]
 	}
 	total, scores := p.cluster.scratch.scores(len(nodes))
+	scoreResources(p, nodes, total)
 	for _, s := range scorers {
-		if !s.score(p, nodes, scores) {
+		weight := p.class.profile.Weights[s.plugin]
+		if weight == 0 || !s.score(p, nodes, scores) {
 			continue
 		}
 		for i, score := range scores {
-			total[i] += s.weight * score
+			total[i] += weight * score
 		}
 	}
 	top := 0
@@ -57,11 +58,11 @@ type scratch struct {
 	reasons       [][]Reason // rejection reasons, indexed by node.position
 	total, single []int64
 	seen          []bool
+	scored        *scoredRequests // of the last pod that was scored
 }
 
 func (s *scratch) scores(n int) (total, single []int64) {
 	s.total, s.single = slices.Grow(s.total[:0], n)[:n], slices.Grow(s.single[:0], n)[:n]
-	clear(s.total)
 	return s.total, s.single
 }
 
@@ -92,7 +93,7 @@ func scoreTaints(p *placement, nodes []*node, scores []int64) bool {
 }
 
 func scoreNodeAffinity(p *placement, nodes []*node, scores []int64) bool {
-	if p.class.preferredNodes == nil {
+	if p.class.preferredNodes == nil && p.class.profile.PreferredNodes == nil {
 		return false
 	}
 	for i, n := range nodes {

@@ -74,7 +74,7 @@ func invertCounts(counts []int64, least, most int64) {
 
 // scorePodAffinity adds up the weights of matching affinity terms in the node's domains.
 func scorePodAffinity(p *placement, nodes []*node, scores []int64) bool {
-	if len(p.class.affinity) == 0 {
+	if len(p.class.affinity) == 0 || p.class.profile.OwnAffinityOnly && len(p.pod.preferredAffinity) == 0 {
 		return false
 	}
 	for i, n := range nodes {

@@ -33,10 +33,6 @@ var (
 	reasonSkew               = []Reason{{"node(s) didn't match pod topology spread constraints", true, PodTopologySpread}}
 )
 
-func hardConstraints(pod *v1.Pod) []spreadConstraint {
-	return constraintsOf(pod, pod.Spec.TopologySpreadConstraints, v1.DoNotSchedule)
-}
-
 func constraintsOf(pod *v1.Pod, list []v1.TopologySpreadConstraint, action v1.UnsatisfiableConstraintAction) (out []spreadConstraint) {
 	var keys []string
 	for i := range list {
@@ -81,25 +77,21 @@ func withLabelKeys(pod *v1.Pod, t *v1.TopologySpreadConstraint) labels.Selector 
 	return labels.SelectorFromSet(own).Add(requirements...)
 }
 
-// defaultConstraints apply to pods that specify no spread constraints. They match kube-scheduler's defaults.
-var defaultConstraints = []v1.TopologySpreadConstraint{
-	{TopologyKey: v1.LabelHostname, WhenUnsatisfiable: v1.ScheduleAnyway, MaxSkew: 3},
-	{TopologyKey: v1.LabelTopologyZone, WhenUnsatisfiable: v1.ScheduleAnyway, MaxSkew: 5},
-}
-
-// softConstraints returns the constraints that influence only the score. defaultSelector may be nil.
-func softConstraints(pod *v1.Pod, defaultSelector labels.Selector) []spreadConstraint {
+// constraints returns the pod's own constraints with the given action, or else its profile's. defaultSelector may be nil.
+func (e *equivalenceClass) constraints(defaultSelector labels.Selector, action v1.UnsatisfiableConstraintAction) []spreadConstraint {
+	pod := e.pod.Pod
 	if len(pod.Spec.TopologySpreadConstraints) > 0 {
-		return constraintsOf(pod, pod.Spec.TopologySpreadConstraints, v1.ScheduleAnyway)
+		return constraintsOf(pod, pod.Spec.TopologySpreadConstraints, action)
 	}
 	if defaultSelector == nil || defaultSelector.Empty() {
 		return nil
 	}
-	out := constraintsOf(pod, defaultConstraints, v1.ScheduleAnyway)
+	out := constraintsOf(pod, e.profile.Spread, action)
 	for i := range out {
-		out[i].selector = defaultSelector
-		// Require no topology labels, so that pods are spread by hostname even if nodes have no zone label.
-		out[i].requiredKeys = nil
+		out[i].selector, out[i].selfMatch = defaultSelector, defaultSelector.Matches(labels.Set(pod.Labels))
+		if e.profile.SystemSpread { // pods are spread by hostname even if nodes have no zone label
+			out[i].requiredKeys = nil
+		}
 	}
 	return out
 }

@@ -19,7 +19,8 @@ import (
 func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr *FitError) {
 	var found *Preemption
 	nomination, nodeName := ClearNomination, ""
-	if len(s.cluster.existingNodes()) > 0 {
+	on := fitErr.placement.request.profile().PostFilters
+	if len(s.cluster.existingNodes()) > 0 && on["DefaultPreemption"] {
 		budgets, err := s.listers.budgets.List(labels.Everything())
 		if err != nil {
 			budgets = nil // reading from an informer's cache never fails
@@ -38,7 +39,7 @@ func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr
 	if found != nil {
 		s.cluster.SetVictims(pod.UID, found.Victims)
 	}
-	fitErr.deallocated = deallocate(ctx, fitErr.placement.request) && found == nil
+	fitErr.deallocated = on["DynamicResources"] && deallocate(ctx, fitErr.placement.request) && found == nil
 	s.queue.AddUnschedulable(pod.UID, fitErr.FailedFilters(), s.config.Clock.Now())
 	s.reporter.report(pod, statusUpdate{v1.PodReasonUnschedulable, fitErr.Error(), nomination, nodeName})
 }
@@ -95,7 +96,7 @@ func (s *Scheduler) preempt(ctx context.Context, pod *v1.Pod, p *Preemption) {
 	var bound []*v1.Pod
 	for _, victim := range victims {
 		if s.abortBinding(victim.UID, errPreempted) {
-			s.config.Recorder.Event(victim, v1.EventTypeNormal, "Preempted", note+" (in kube-scheduler memory).")
+			s.config.recorderFor(pod).Event(victim, v1.EventTypeNormal, "Preempted", note+" (in kube-scheduler memory).")
 		} else {
 			bound = append(bound, victim)
 		}
@@ -106,9 +107,9 @@ func (s *Scheduler) preempt(ctx context.Context, pod *v1.Pod, p *Preemption) {
 // evictVictims deletes the victims of a preemption. If that fails, the preemptor is retried with backoff.
 func (s *Scheduler) evictVictims(ctx context.Context, pod *v1.Pod, victims []*v1.Pod, note string) {
 	for _, victim := range victims {
-		switch err := s.evict(ctx, victim); {
+		switch err := s.evict(ctx, pod, victim); {
 		case err == nil:
-			s.config.Recorder.Event(victim, v1.EventTypeNormal, "Preempted", note)
+			s.config.recorderFor(pod).Event(victim, v1.EventTypeNormal, "Preempted", note)
 		case !isGone(err) && ctx.Err() == nil:
 			slog.Warn("Preempting a pod failed", "pod", keyOf(victim), "err", err)
 			s.send(ctx, keyOf(pod), func() {
@@ -122,11 +123,11 @@ func (s *Scheduler) evictVictims(ctx context.Context, pod *v1.Pod, victims []*v1
 	}
 }
 
-func (s *Scheduler) evict(ctx context.Context, victim *v1.Pod) error {
+func (s *Scheduler) evict(ctx context.Context, preemptor, victim *v1.Pod) error {
 	if !wasPreempted(victim) {
 		err := patchStatus(ctx, s.config.Client, victim, map[string]any{"conditions": []v1.PodCondition{{
 			Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonPreemptionByScheduler,
-			Message:            Name + ": preempting to accommodate a higher priority pod",
+			Message:            preemptor.Spec.SchedulerName + ": preempting to accommodate a higher priority pod",
 			LastTransitionTime: metav1.NewTime(s.config.Clock.Now()), ObservedGeneration: victim.Generation,
 		}}})
 		if err != nil {
