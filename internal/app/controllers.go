@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership/election"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/kubeclient"
@@ -46,18 +47,19 @@ func (s *system) elect(ctx context.Context, components *errgroup.Group, lease st
 	return nil
 }
 
-func (s *system) startScheduler(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
-	return s.controlPlane.scheduler.Start(ctx, s.controlPlane.api.get().ComponentConfig(identity.Scheduler()), shared, components)
-}
-
 func (s *system) startControllers(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
+	var domain string
+	if s.role.hasNode() {
+		domain = s.node.settings.ClusterDomain
+	}
 	loops, err := controllers.All(ctx, controllers.Deps{
 		API: s.controlPlane.api.get().ComponentConfig, Informers: shared, Clock: clock.RealClock{}, CA: s.controlPlane.credentials.get(),
 		Signer: nodeSigner{s.controlPlane.credentials.get(), s.addedRanges},
 		Nodes:  podrange.Node{Cluster: s.cluster}.Allocation(),
 		DNS:    s.cluster.DNSAddrs(),
 
-		ClusterDomain:   s.node.settings.ClusterDomain,
+		ClusterDomain:   domain,
+		NodeGracePeriod: s.config.NodeGracePeriod,
 		DefaultTemplate: podspec.DefaultTemplate,
 	})
 	if err != nil {
@@ -86,7 +88,13 @@ func (s *system) electScheduler(ctx context.Context, components *errgroup.Group)
 	if !controllers.SchedulerSelected(s.config.Controllers, s.role != RoleAPIOnly) {
 		return nil
 	}
-	return s.elect(ctx, components, kubeclient.Scheduler, s.startScheduler)
+	profiles, err := profile.Load(s.config.SchedulerConfig)
+	if err != nil {
+		return err
+	}
+	return s.elect(ctx, components, kubeclient.Scheduler, func(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
+		return s.controlPlane.scheduler.Start(ctx, s.controlPlane.api.get().ComponentConfig(identity.Scheduler()), profiles, shared, components)
+	})
 }
 
 // nodeSigner signs node certificates. It extends the allowed node addresses with the pod CIDRs that were added after

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sync/errgroup"
@@ -73,7 +74,8 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		EncryptionFile:       encryption,
 		AuthenticationFile:   config.FileOrDefault(s.config.Authentication, s.layout.Authentication()),
 		Authentication:       authn.Hooks{Resolve: s.controlPlane.users.get().Resolve, Authenticated: s.controlPlane.oldKeyUses.Record},
-		Admission:            admit.Options{Disable: s.disabledAdmission()},
+		Admission:            s.admissionOptions(),
+		NodePorts:            apiserver.PortRange(s.config.NodePorts),
 		Replica:              s.replica(),
 		Observations:         apiserver.Observations{Record: s.observers.record, Servers: s.controlPlane.servers.get().Names},
 		Flags:                s.flagz(),
@@ -105,6 +107,15 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+func (s *system) admissionOptions() admit.Options {
+	c := s.config.Admission
+	implied := slices.DeleteFunc(s.disabledAdmission(), func(name string) bool { return slices.Contains(c.Enable, name) })
+	return admit.Options{
+		Enable: c.Enable, Disable: append(implied, c.Disable...), ConfigFile: c.File,
+		NotReadySeconds: new(int64(c.NotReadySeconds)), UnreachableSeconds: new(int64(c.UnreachableSeconds)),
 	}
 }
 

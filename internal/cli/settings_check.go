@@ -18,8 +18,10 @@ import (
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/controllers"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 	"github.com/proa-project/proa/internal/kube/bom"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/nodeconfig"
@@ -42,6 +44,7 @@ func checkValues(values settings.Values) error {
 		addons.CheckNames(s.Addons),
 		errorOf(podnet.RangesOf(s.ClusterCIDRs, nil)),
 		errorOf(controllers.Select(s.Controllers, nil)),
+		errorOf(admit.Select(s.Admission.Enable, s.Admission.Disable)),
 		checkEtcdServers(s.Etcd.Endpoints),
 		checkArchives(s.Images),
 		checkRegistries(s.Registries),
@@ -153,6 +156,8 @@ func checkControlPlane(ctx context.Context, c config.Config) error {
 		apiserver.CheckEncryptionFile(ctx, encryption),
 		apiserver.CheckAuthenticationFile(config.FileOrDefault(c.Authentication, c.Layout.Authentication())),
 		apiserver.Audit{PolicyFile: config.FileOrDefault(c.Audit.PolicyFile, c.Layout.AuditPolicy()), LogFile: c.Audit.LogFile, WebhookFile: c.Audit.WebhookFile}.Check(),
+		errorOf(admit.Load(admit.Options{Enable: c.Admission.Enable, Disable: c.Admission.Disable, ConfigFile: c.Admission.File})),
+		errorOf(profile.Load(c.SchedulerConfig)),
 		errorOf(etcdmember.External(c.Etcd)),
 	)
 }

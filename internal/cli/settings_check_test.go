@@ -24,7 +24,7 @@ func TestWrongSettingsAreRejectedBeforeAnythingIsCreated(t *testing.T) {
 		"--cni-bin-dir=/opt/cni/bin":                                "needs --cni-conf-dir",
 		"--registry --container-runtime-endpoint=" + file + ".sock": "built-in container runtime",
 	}
-	for _, name := range []string{"authentication-config", "encryption-provider-config", "audit-policy-file", "audit-webhook-config-file", "image-credential-provider-config"} {
+	for _, name := range []string{"admission-control-config-file", "scheduler-config", "authentication-config", "encryption-provider-config", "audit-policy-file", "audit-webhook-config-file", "image-credential-provider-config"} {
 		cases["--"+name+"="+file], cases["--"+name+"="+file+".missing"] = "", "no such file"
 	}
 	check := func(flags string) error {

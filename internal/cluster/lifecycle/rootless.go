@@ -76,7 +76,7 @@ func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error)
 	if datadir.NeedsRoot(c.Layout) {
 		return rootless.Config{}, process.ErrNotRoot
 	}
-	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c)}
+	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c), NodePorts: c.NodePorts.String()}
 	if c.IsIsolated() {
 		config.OnlyAPIAt = c.APIAddresses()
 	}

@@ -1,6 +1,7 @@
 package rootless
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ type Config struct {
 	// APIPort is the API server port to forward from the host, along with the NodePorts. If it is 0, no network is set
 	// up, which is enough for commands that only access files.
 	APIPort int `json:"apiPort"`
+	// NodePorts is FIRST-LAST. "" keeps the forwarded range, or selects the default.
+	NodePorts string `json:"nodePorts,omitempty"`
 	// OnlyAPIAt, if set, lists the host's addresses from which the API server's port, and no other, is forwarded.
 	OnlyAPIAt []string `json:"onlyAPIAt,omitempty"`
 	User      int      `json:"user"` // the user's ID on the host
@@ -85,19 +88,23 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 			err = errors.Join(err, r.Holder.end())
 		}
 	}
+	if forwarded := cmp.Or(r.NodePorts, defaultNodePorts); err == nil && r.Network.alive() && cmp.Or(c.NodePorts, forwarded) != forwarded {
+		err = fmt.Errorf("ports %s are forwarded to this cluster; run `proa down` first to change --service-node-port-range", forwarded)
+	}
 	if err != nil || c.APIPort == 0 || r.Network.alive() && r.APIPort == c.APIPort {
 		return r, made, err
 	}
 	if r.Network.alive() {
 		return r, made, advice.Errorf("port %d is forwarded to this cluster; run %s first to change --api-port", r.APIPort, advice.Run("down"))
 	}
+	c.NodePorts = cmp.Or(c.NodePorts, r.NodePorts)
 	if r.Network, err = c.startNetwork(ctx, r.Holder.PID); err != nil {
 		if made {
 			err = errors.Join(err, r.Holder.end())
 		}
 		return r, made, err
 	}
-	r.APIPort = c.APIPort
+	r.APIPort, r.NodePorts = c.APIPort, c.NodePorts
 	return r, made, c.save(r)
 }
 

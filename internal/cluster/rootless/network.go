@@ -2,6 +2,7 @@ package rootless
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nodePorts is the default range of a service's node ports.
-const nodePorts = "30000-32767"
+// defaultNodePorts is the default range of a service's node ports.
+const defaultNodePorts = "30000-32767"
 
 // networkNamespace is where the network namespace is mounted for pasta. Debian's AppArmor profile only lets pasta open
 // namespaces in directories like this one.
@@ -75,7 +76,12 @@ func startPasta(ctx context.Context, holder int, arguments []string) error {
 
 // pastaArguments returns the arguments for pasta(1). They disable access from pods to the host's loopback addresses.
 func (c Config) pastaArguments(pidFile string) []string {
-	ports := []string{"--tcp-ports", fmt.Sprintf("%d,%s", c.APIPort, nodePorts), "--udp-ports", nodePorts}
+	nodePorts := cmp.Or(c.NodePorts, defaultNodePorts)
+	tcp, first, last := nodePorts, 0, 0
+	if _, _ = fmt.Sscanf(nodePorts, "%d-%d", &first, &last); c.APIPort < first || c.APIPort > last { // pasta rejects overlapping ranges
+		tcp = fmt.Sprintf("%d,%s", c.APIPort, nodePorts)
+	}
+	ports := []string{"--tcp-ports", tcp, "--udp-ports", nodePorts}
 	if len(c.OnlyAPIAt) > 0 {
 		ports = []string{"--udp-ports", "none"}
 	}

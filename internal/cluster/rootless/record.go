@@ -18,10 +18,11 @@ import (
 
 // record is the saved state with which later commands find the namespaces.
 type record struct {
-	Holder  process `json:"holder"`            // keeps the namespaces alive
-	Network process `json:"network,omitzero"`  // pasta or slirp4netns; zero if no server has run
-	Broker  process `json:"broker,omitzero"`   // creates sockets on the host; zero if no server has run
-	APIPort int     `json:"apiPort,omitempty"` // forwarded from the host
+	Holder    process `json:"holder"`              // keeps the namespaces alive
+	Network   process `json:"network,omitzero"`    // pasta or slirp4netns; zero if no server has run
+	Broker    process `json:"broker,omitzero"`     // creates sockets on the host; zero if no server has run
+	APIPort   int     `json:"apiPort,omitempty"`   // forwarded from the host
+	NodePorts string  `json:"nodePorts,omitempty"` // likewise; "" means defaultNodePorts
 }
 
 // process identifies a process by PID and start time, because PIDs are reused.

@@ -46,6 +46,11 @@ type Settings struct {
 	Encryption       string
 	Etcd             Etcd
 	Audit            Audit
+
+	Admission       Admission
+	SchedulerConfig string
+	NodePorts       PortRange
+	NodeGracePeriod time.Duration
 }
 
 // Resolve parses and validates values, and gives all other settings their defaults. It ignores unknown names.
@@ -110,6 +115,13 @@ type Join struct {
 	Server string // API server URL; "" means the previously joined server, if any
 	Token  string
 	CAHash string
+}
+
+// Admission selects and configures the admission plugins.
+type Admission struct {
+	Enable, Disable                     []string
+	File                                string
+	NotReadySeconds, UnreachableSeconds int
 }
 
 // Audit specifies which API requests are audited, and where the events are written.

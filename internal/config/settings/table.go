@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/nodespec"
@@ -29,6 +30,7 @@ func table(s *Settings) []Setting {
 		section("Node", allNodes, nodeSettings(s)),
 		section("Container runtime", allNodes, runtimeSettings(s)),
 		section("Control plane", servers, controlPlaneSettings(s)),
+		section("Admission and scheduling", servers, podSettings(s)),
 		section("Audit", servers, auditSettings(s)),
 	)
 }
@@ -112,6 +114,10 @@ func networkSettings(s *Settings) []Setting {
 		Name: "service-cidr", value: one(&s.ServiceCIDRs, cidrs), For: servers, Storage: Recorded,
 		Change: fixed("--service-cidr " + rangeInUse),
 		Help:   "Service CIDR of a new cluster, or two for dual-stack (default: 10.43.0.0/16 or the next free range, and one per IP family of the pods)",
+	}, {
+		Name: "service-node-port-range", value: one(&s.NodePorts, portRange), For: servers, Default: "30000-32767", Traits: Portable | Inherited,
+		Change: Change{Note: "existing Services keep their ports"},
+		Help:   "ports for NodePort and LoadBalancer Services, both ends included",
 	}, {
 		Name: "isolated", value: one(&s.Isolated, boolean), For: servers, Storage: Recorded,
 		Change: Change{Note: "fixed at creation", Allow: func(_, _ string, _ bool) error { return errors.New("--isolated applies only to a new cluster") }},
@@ -252,6 +258,32 @@ func controlPlaneSettings(s *Settings) []Setting {
 	}, {
 		Name: "etcd-keyfile", value: one(&s.Etcd.KeyFile, file), Storage: Recorded,
 		Help: "client key for --etcd-servers",
+	}}
+}
+
+func podSettings(s *Settings) []Setting {
+	newPods := Change{Note: "existing pods keep their tolerations"}
+	return []Setting{{
+		Name: "enable-admission-plugins", value: list(&s.Admission.Enable, text), Traits: Portable | Inherited,
+		Help: "admission plugins to enable in addition to the default ones, such as AlwaysPullImages,PodNodeSelector",
+	}, {
+		Name: "disable-admission-plugins", value: list(&s.Admission.Disable, text), Traits: Portable | Inherited,
+		Help: "default admission plugins to disable",
+	}, {
+		Name: "admission-control-config-file", value: one(&s.Admission.File, file), Traits: Inherited,
+		Help: "path to an AdmissionConfiguration file, such as for Pod Security's defaults and exemptions",
+	}, {
+		Name: "scheduler-config", value: one(&s.SchedulerConfig, file), Traits: Inherited,
+		Help: "path to a KubeSchedulerConfiguration file",
+	}, {
+		Name: "node-monitor-grace-period", value: one(&s.NodeGracePeriod, durationFrom(2*time.Second)), Default: "50s", Traits: Portable | Inherited,
+		Help: "how long a node may be silent before it becomes NotReady",
+	}, {
+		Name: "default-not-ready-toleration-seconds", value: one(&s.Admission.NotReadySeconds, count), Default: "300", Traits: Portable | Inherited, Change: newPods,
+		Help: "seconds that a pod without such a toleration stays on a node that reports NotReady",
+	}, {
+		Name: "default-unreachable-toleration-seconds", value: one(&s.Admission.UnreachableSeconds, count), Default: "300", Traits: Portable | Inherited, Change: newPods,
+		Help: "seconds that a pod without such a toleration stays on a silent node, after the grace period",
 	}}
 }
 

@@ -108,6 +108,15 @@ func integer(least, most int) typeOf[int] {
 	}
 }
 
+func durationFrom(least time.Duration) typeOf[time.Duration] {
+	return duration.checked(func(d time.Duration) error {
+		if d < least {
+			return fmt.Errorf("must be at least %v", least)
+		}
+		return nil
+	})
+}
+
 // oneOf is one of some keywords, or "" for the default.
 func oneOf(words ...string) typeOf[string] {
 	t := text.checked(func(text string) error {

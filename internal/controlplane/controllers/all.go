@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
@@ -72,6 +73,8 @@ type Deps struct {
 	// resolver.
 	DNS           []netip.Addr
 	ClusterDomain string // default cluster.local
+	// NodeGracePeriod is how long a node may be silent before it is unreachable; 0 selects the default.
+	NodeGracePeriod time.Duration
 }
 
 // All returns all controllers, ready to Run. Their events are stored until ctx is canceled.
@@ -115,7 +118,7 @@ var constructors = []struct {
 	{"clusterrole-aggregation-controller", func(d deps) (*reconcile.Loop, error) { return clusterroleaggregation.New(d.Client, d.Informers) }},
 	{"pod-garbage-collector", func(d deps) (*reconcile.Loop, error) { return podgc.New(d.Client, d.Informers, d.Clock) }},
 	{"node-controller", func(d deps) (*reconcile.Loop, error) {
-		return nodelifecycle.New(d.Client, d.Informers, d.Recorder(nodelifecycle.Component), d.Clock)
+		return nodelifecycle.New(d.Client, d.Informers, d.Recorder(nodelifecycle.Component), d.Clock, d.NodeGracePeriod)
 	}},
 	{"node-controller", func(d deps) (*reconcile.Loop, error) {
 		return tainteviction.New(d.Client, d.Informers, d.Recorder(tainteviction.Component), d.Clock)

@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/events"
 	"github.com/proa-project/proa/internal/node/register"
 )
@@ -26,7 +27,10 @@ func (k *Kubelet) makeRegistrar() (err error) {
 	c.Client, c.Runtime, c.Images = k.cfg.Kube.Client, k.cfg.Runtime.Containers, k.cfg.Runtime.Images
 	c.Events = func(_ *v1.Node, reason, message string) { k.nodeEvent(v1.EventTypeNormal, reason, message) }
 	c.Log = k.cfg.Log
-	k.Registrar, err = register.New(c)
+	if k.Registrar, err = register.New(c); err != nil {
+		return err
+	}
+	_, err = informer.Nodes(k.cfg.Kube.Informers).Informer().AddEventHandler(k.Registrar.NodeHandler())
 	return err
 }
 

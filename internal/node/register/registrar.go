@@ -11,14 +11,10 @@ import (
 	"sync"
 	"time"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/component-helpers/apimachinery/lease"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
-	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/sys/wallclock"
 )
@@ -29,7 +25,6 @@ const (
 	reportEvery  = 5 * time.Minute
 	imagesEvery  = time.Minute
 	leaseSeconds = 40
-	leaseRenew   = leaseSeconds * time.Second / 4
 	firstRetry   = 20 * time.Millisecond
 	slowestRetry = 2 * time.Second
 )
@@ -98,7 +93,9 @@ type Registrar struct {
 	reported, imagesAt  time.Time
 	sent, stored        v1.NodeStatus // the last report, and what the API server made of it
 	machineAt           time.Time
-	lastReady, leasing  bool
+	lastReady           bool
+	leaseInterval       time.Duration
+	stopLease           context.CancelFunc
 	leaseTasks          sync.WaitGroup
 	runtimeVersionKnown bool
 }
@@ -336,25 +333,4 @@ func (r *Registrar) refreshMachine(now time.Time) {
 	defer r.mu.Unlock()
 	r.machine = machine
 	r.notifyWatcher()
-}
-
-// startLease starts renewing the lease once the Node exists. The lease needs the Node's UID as its owner, so that it is
-// garbage collected with the Node.
-func (r *Registrar) startLease(ctx context.Context) {
-	if r.leasing {
-		return
-	}
-	r.leasing = true
-	controller := lease.NewController(clock.RealClock{}, r.cfg.Client, r.cfg.Name, leaseSeconds, nil, leaseRenew,
-		r.cfg.Name, v1.NamespaceNodeLease, r.ownLease)
-	r.leaseTasks.Go(func() { controller.Run(ctx) })
-}
-
-func (r *Registrar) ownLease(l *coordinationv1.Lease) error {
-	node := r.Node()
-	if len(l.OwnerReferences) > 0 || node == nil {
-		return nil
-	}
-	l.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}}
-	return nil
 }

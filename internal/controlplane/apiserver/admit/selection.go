@@ -63,8 +63,8 @@ func findPlugin(name string) (availability, error) {
 	return upstreamPlugins[i], nil
 }
 
-// selectPlugins returns the names of the plugins to run, in order.
-func selectPlugins(enable, disable []string) (names []string, err error) {
+// Select returns the names of the plugins to run, in order.
+func Select(enable, disable []string) (names []string, err error) {
 	if err := checkSwitch("enable", enable, true); err != nil {
 		return nil, err
 	}

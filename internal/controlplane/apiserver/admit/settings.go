@@ -49,7 +49,7 @@ type Settings struct {
 // Load validates the options and reads the files that they refer to. An error names the flag, plugin and key.
 func Load(o Options) (s *Settings, err error) {
 	s = &Settings{raw: map[string][]byte{}}
-	if s.Plugins, err = selectPlugins(o.Enable, o.Disable); err != nil {
+	if s.Plugins, err = Select(o.Enable, o.Disable); err != nil {
 		return nil, err
 	}
 	if s.PodSecurity, err = load.LoadFromData(nil); err != nil {

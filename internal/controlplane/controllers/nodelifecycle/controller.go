@@ -3,6 +3,7 @@
 package nodelifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,15 +34,19 @@ type controller struct {
 	seen   *heartbeats
 	zones  *zones
 	marked *lru.Cache // pod versions that markNotReady has already patched
+
+	grace   time.Duration
+	started time.Time
 }
 
-// New returns a controller that watches nodes and their leases.
-func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
+// New returns a controller that watches nodes and their leases. A grace period of 0 selects the default.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock, grace time.Duration) (*reconcile.Loop, error) {
 	podsOn, err := informer.PodsOfNodes(informer.Pods(factory).Informer())
 	if err != nil {
 		return nil, err
 	}
 	c := &controller{client: client, podsOn: podsOn, clock: clock, seen: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
+	c.grace, c.started = cmp.Or(grace, gracePeriod), clock.Now()
 	c.known = &registry{recorder: recorder, nodes: map[string]types.UID{}}
 	c.zones = &zones{byName: map[string]zone{}, notReady: map[string]bool{}}
 	registerMetrics()
@@ -68,7 +73,7 @@ func (c *controller) reconcile(ctx context.Context, node *v1.Node) error {
 	if err != nil {
 		return err
 	}
-	c.loop.AddAfter(node.Name, max(left, monitorPeriod))
+	c.loop.AddAfter(node.Name, max(left, min(monitorPeriod, c.grace/heartbeatsPerGrace)))
 	if left > 0 {
 		return c.updateSpec(ctx, node)
 	}
@@ -82,7 +87,13 @@ func (c *controller) reconcile(ctx context.Context, node *v1.Node) error {
 // graceLeft returns the time until a node is unreachable. Before that is first reported, it reads the node's Lease from
 // the API server, because a stalled watch would otherwise fail every healthy node.
 func (c *controller) graceLeft(ctx context.Context, node *v1.Node) (time.Duration, error) {
-	left := func() time.Duration { return gracePeriodOf(node) - c.clock.Since(c.seen.lastSeen(node)) }
+	left := func() time.Duration {
+		d := gracePeriodOf(node, c.grace) - c.clock.Since(c.seen.lastSeen(node))
+		if c.grace < reconnectPeriod && node.CreationTimestamp.Time.Before(c.started.Truncate(time.Second)) {
+			return max(d, reconnectPeriod-c.clock.Since(c.started))
+		}
+		return d
+	}
 	if d := left(); d > 0 || status(node, v1.NodeReady) == v1.ConditionUnknown {
 		return d, nil
 	}
@@ -108,21 +119,21 @@ func (c *controller) markUnknown(ctx context.Context, node *v1.Node) (*v1.Node, 
 	return node, err
 }
 
-// updateSpec writes the node's taints and labels.
+// updateSpec writes the node's taints, labels and annotations.
 func (c *controller) updateSpec(ctx context.Context, node *v1.Node) error {
 	now := c.clock.Now()
-	taints, labels := taintsFor(node, now), labelsFor(node)
+	taints, labels, annotations := taintsFor(node, now), labelsFor(node), annotationsFor(node, c.grace)
 	if slices.ContainsFunc(taints, evictsForFailure) {
 		c.loop.AddAfter(node.Name, monitorPeriod)
 		if !c.zones.mayEvict(node, now) {
 			taints = slices.DeleteFunc(taints, evictsForFailure)
 		}
 	}
-	if equality.Semantic.DeepEqual(taints, node.Spec.Taints) && maps.Equal(labels, node.Labels) {
+	if equality.Semantic.DeepEqual(taints, node.Spec.Taints) && maps.Equal(labels, node.Labels) && maps.Equal(annotations, node.Annotations) {
 		return nil
 	}
 	wasEvicting := isEvicting(node)
-	node.Spec.Taints, node.Labels = taints, labels
+	node.Spec.Taints, node.Labels, node.Annotations = taints, labels, annotations
 	_, err := c.client.CoreV1().Nodes().Update(ctx, node, metav1.UpdateOptions{})
 	if err == nil && !wasEvicting && isEvicting(node) {
 		evictions.WithLabelValues(zoneOf(node)).Inc()

@@ -35,7 +35,7 @@ func TestEventsOfANode(t *testing.T) {
 		)
 		recorder := record.NewFakeRecorder(10)
 		factory := informer.New(client)
-		loop, err := New(client, factory, recorder, clock.RealClock{})
+		loop, err := New(client, factory, recorder, clock.RealClock{}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile/reconciletest"
 	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
 // TestClocksOfNodesMayDiffer renews leases with clocks that are days behind or ahead, including a clock correction.
@@ -34,7 +35,7 @@ func TestClocksOfNodesMayDiffer(t *testing.T) {
 				Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue, LastHeartbeatTime: metav1.NewTime(there())}}},
 			})
 			factory := informer.New(client)
-			loop, err := New(client, factory, record.NewFakeRecorder(10), clock.RealClock{})
+			loop, err := New(client, factory, record.NewFakeRecorder(10), clock.RealClock{}, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -87,7 +88,7 @@ func TestAStalledLeaseWatchFailsNoHealthyNode(t *testing.T) {
 		client := fake.NewClientset(lease, node)
 		client.PrependWatchReactor("leases", clienttesting.DefaultWatchReactor(watch.NewFake(), nil))
 		factory := informer.New(client)
-		loop, err := New(client, factory, record.NewFakeRecorder(10), clock.RealClock{})
+		loop, err := New(client, factory, record.NewFakeRecorder(10), clock.RealClock{}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -109,4 +110,32 @@ func TestAStalledLeaseWatchFailsNoHealthyNode(t *testing.T) {
 		time.Sleep(3 * gracePeriod)
 		expectHealth(0)
 	})
+}
+
+// A node that is older than the controller first gets time to reconnect.
+func TestShortGracePeriod(t *testing.T) {
+	const grace = 8 * time.Second
+	for age, want := range map[time.Duration]time.Duration{0: grace, time.Hour: reconnectPeriod} {
+		synctest.Test(t, func(t *testing.T) {
+			client := fake.NewClientset(&v1.Node{
+				ObjectMeta: metav1.ObjectMeta{Name: "n", CreationTimestamp: metav1.NewTime(time.Now().Add(-age))},
+				Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}},
+			})
+			factory := informer.New(client)
+			loop, err := New(client, factory, &record.FakeRecorder{}, clock.RealClock{}, grace)
+			if err != nil {
+				t.Fatal(err)
+			}
+			factory.Start(t.Context().Done())
+			go loop.Run(t.Context())
+			time.Sleep(want - time.Second)
+			for _, ready := range []v1.ConditionStatus{v1.ConditionTrue, v1.ConditionUnknown} {
+				node, err := client.CoreV1().Nodes().Get(t.Context(), "n", metav1.GetOptions{})
+				if err != nil || status(node, v1.NodeReady) != ready || node.Annotations[nodemeta.HeartbeatInterval] != "2s" {
+					t.Errorf("aged %v: want Ready %s, got %v, %v", age, ready, node, err)
+				}
+				time.Sleep(2 * time.Second)
+			}
+		})
+	}
 }

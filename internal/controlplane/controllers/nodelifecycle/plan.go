@@ -7,19 +7,38 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
-// gracePeriod is how long a node may miss heartbeats before it is considered unreachable (node-monitor-grace-period).
+// gracePeriod is how long a node may miss heartbeats before it is considered unreachable, by default.
 const gracePeriod = 50 * time.Second
 
 // startupGracePeriod applies instead to a node that has never posted its status (node-startup-grace-period).
 const startupGracePeriod = time.Minute
 
-func gracePeriodOf(node *v1.Node) time.Duration {
+// reconnectPeriod is the least time that existing nodes get to reach a control plane that has just started.
+const reconnectPeriod = 20 * time.Second
+
+// heartbeatsPerGrace is how many heartbeats in a row a node must miss to become unreachable.
+const heartbeatsPerGrace = 4
+
+// annotationsFor asks for more frequent heartbeats if the grace period needs them.
+func annotationsFor(node *v1.Node, grace time.Duration) map[string]string {
+	annotations := map[string]string{}
+	maps.Copy(annotations, node.Annotations)
+	delete(annotations, nodemeta.HeartbeatInterval)
+	if interval := grace / heartbeatsPerGrace; interval < nodemeta.DefaultHeartbeatInterval {
+		annotations[nodemeta.HeartbeatInterval] = interval.String()
+	}
+	return annotations
+}
+
+func gracePeriodOf(node *v1.Node, configured time.Duration) time.Duration {
 	if status(node, v1.NodeReady) == "" {
 		return startupGracePeriod
 	}
-	return gracePeriod
+	return configured
 }
 
 // monitorPeriod is the requeue interval for a node that is not ready (node-monitor-period).

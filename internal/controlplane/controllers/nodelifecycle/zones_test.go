@@ -63,7 +63,7 @@ func evictingAfterOutage(t *testing.T, zones []health) (evicting int) {
 		}
 	}
 	factory := informer.New(client)
-	loop, err := New(client, factory, &record.FakeRecorder{}, clock.RealClock{})
+	loop, err := New(client, factory, &record.FakeRecorder{}, clock.RealClock{}, 0)
 	must(err)
 	factory.Start(t.Context().Done())
 	go loop.Run(t.Context())

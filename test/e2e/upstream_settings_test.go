@@ -1,0 +1,188 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	baselineByDefault = `apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+- name: PodSecurity
+  configuration:
+    apiVersion: pod-security.admission.config.k8s.io/v1
+    kind: PodSecurityConfiguration
+    defaults: {enforce: baseline}
+    exemptions: {namespaces: [kube-system]}
+`
+	threeProfiles = `apiVersion: kubescheduler.config.k8s.io/v1
+kind: KubeSchedulerConfiguration
+clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}
+profiles:
+- schedulerName: default-scheduler
+- schedulerName: packing
+  plugins: {score: {enabled: [{name: NodeResourcesFit, weight: 100}]}}
+  pluginConfig:
+  - {name: NodeResourcesFit, args: {scoringStrategy: {type: MostAllocated}}}
+- schedulerName: racks
+  plugins: {postFilter: {disabled: [{name: "*"}]}}
+  pluginConfig:
+  - {name: PodTopologySpread, args: {defaultingType: List, defaultConstraints: [{maxSkew: 1, topologyKey: rack, whenUnsatisfiable: DoNotSchedule}]}}
+`
+)
+
+// configured is a session on a cluster with upstream's flags and files. Its nodes are "server" and "agent".
+type configured struct{ localNodes }
+
+func TestUpstreamSettings(t *testing.T) {
+	c, err := newCluster(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for flag, text := range map[string]string{"--admission-control-config-file": baselineByDefault, "--scheduler-config": threeProfiles} {
+		path := filepath.Join(t.TempDir(), "config.yaml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Args = append(c.Args, flag, path)
+	}
+	c.Args = append(c.Args, "--node-name=server", "--service-node-port-range=21000-21009",
+		"--enable-admission-plugins=AlwaysPullImages,OwnerReferencesPermissionEnforcement", "--disable-admission-plugins=Priority",
+		"--node-monitor-grace-period=12s", "--default-not-ready-toleration-seconds=200", "--default-unreachable-toleration-seconds=1")
+	s := configured{localNodes{onCluster(t, c), "server"}}
+	t.Parallel()
+	s.do("node", "add", "agent")
+	s.apply(busybox("web", httpd, "  nodeName: server") + "---" + busybox("asks", shell, "  nodeName: agent"))
+	s.ready("web")
+	s.ready("asks")
+	s.admission()
+	s.nodePorts()
+	s.corefile()
+	s.corefileForCoreDNS()
+	s.schedulerProfiles()
+	s.nodeFailure()
+}
+
+func (s configured) admission() {
+	s.contains(s.kubectl("get", "pod", "web", "-o", "jsonpath={..imagePullPolicy} [{.spec.priority}] {..tolerationSeconds}"), "Always [] 200 1")
+	privileged := []string{"run", "privileged", "--image=busybox:1.28", "--privileged", "--dry-run=server"}
+	s.contains(s.rejected(privileged...), `violates PodSecurity "baseline:latest"`)
+	s.kubectl(append(privileged, "-n", "kube-system")...)
+	s.deny(`unknown admission plugin "PodPreset"`, "up", "--enable-admission-plugins=PodPreset")
+}
+
+func (s configured) nodePorts() {
+	s.contains(s.rejected("create", "service", "nodeport", "web", "--tcp=80:8080", "--node-port=30000"), "21000-21009")
+	port := s.kubectl("create", "service", "nodeport", "web", "--tcp=80:8080", "-o", "jsonpath={..nodePort}")
+	s.contains(port, "2100")
+	s.prints("asks", "wget -qO- http://"+net.JoinHostPort(s.pod("web").Status.HostIP, port), "web")
+}
+
+// setCorefile edits the ConfigMap, and returns the API server's error.
+func (s configured) setCorefile(edit func(string) string, annotations map[string]string) error {
+	configMaps := s.client.CoreV1().ConfigMaps("kube-system")
+	c, err := configMaps.Get(s.Context(), "coredns", metav1.GetOptions{})
+	if err != nil {
+		s.Fatal(err)
+	}
+	c.Data["Corefile"], c.Annotations = edit(c.Data["Corefile"]), annotations
+	_, err = configMaps.Update(s.Context(), c, metav1.UpdateOptions{})
+	return err
+}
+
+// stubService runs a DNS server that resolves every name to 192.0.2.53, and returns the cluster IP of its Service.
+func (s configured) stubService() string {
+	host := s.pod("web").Status.HostIP
+	socket, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(func() { socket.Close() })
+	go func() {
+		_ = dns.ActivateAndServe(nil, socket, dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+			record, _ := dns.NewRR(q.Question[0].Name + " A 192.0.2.53")
+			_ = w.WriteMsg((&dns.Msg{Answer: []dns.RR{record}}).SetReply(q))
+		}))
+	}()
+	s.apply(fmt.Sprintf(`apiVersion: v1
+kind: Service
+metadata: {name: stub}
+spec: {ports: [{port: 53, protocol: UDP}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: stub, labels: {kubernetes.io/service-name: stub}}
+addressType: IPv4
+endpoints: [{addresses: [%s]}]
+ports: [{port: %d, protocol: UDP}]`, host, socket.LocalAddr().(*net.UDPAddr).Port))
+	return s.kubectl("get", "service", "stub", "-o", "jsonpath={.spec.clusterIP}")
+}
+
+// corefile uses only names below the cluster domain, which reach no resolver of the host before the change applies.
+func (s configured) corefile() {
+	stub := "stub.cluster.local:53 {\n log\n forward . " + s.stubService() + "\n}"
+	const plugins = "ready\n rewrite name app.cluster.local web.default.svc.cluster.local\n hosts {\n 192.0.2.7 static.cluster.local\n fallthrough\n }"
+	if err := s.setCorefile(func(text string) string { return strings.Replace(text, "ready", plugins, 1) + stub }, nil); err != nil {
+		s.Fatal(err)
+	}
+	for _, pod := range []string{"web", "asks"} {
+		s.prints(pod, "wget -qO- http://app.cluster.local.", "web")
+		s.contains(s.resolve(pod, "a", "static.cluster.local"), "192.0.2.7")
+		s.until("the stub domain resolves in "+pod, func() bool { return strings.Contains(s.resolve(pod, "a", "a.stub.cluster.local"), "192.0.2.53") })
+	}
+	s.contains(s.do("logs"), "A IN a.stub.cluster.local.")
+}
+
+func (s configured) corefileForCoreDNS() {
+	unsupported := func(text string) string { return strings.Replace(text, "errors", "whoami\n errors", 1) }
+	s.contains(fmt.Sprint(s.setCorefile(unsupported, nil)), `data[Corefile]`, `line 2: "whoami"`)
+	if err := s.setCorefile(unsupported, map[string]string{"proa.dev/external-coredns": "true"}); err != nil {
+		s.Errorf("with the annotation: %v", err)
+	}
+	s.kubectl("-n", "kube-system", "patch", "service", "kube-dns", "-p", `{"spec": {"selector": {"k8s-app": "kube-dns"}}}`)
+	if err := s.setCorefile(unsupported, nil); err != nil {
+		s.Errorf("with a selector: %v", err)
+	}
+	s.kubectl("-n", "kube-system", "patch", "service", "kube-dns", "-p", `{"spec": {"selector": null}}`)
+	s.until("the nodes report the Corefile", func() bool { return strings.Contains(s.kubectl("-n", "kube-system", "events"), `line 2: "whoami"`) })
+	s.prints("asks", "wget -qO- http://web.default.svc.cluster.local.", "web")
+}
+
+func (s configured) schedulerProfiles() {
+	// The load is a share of the node, because scores are percentages.
+	node, err := s.client.CoreV1().Nodes().Get(s.Context(), "server", metav1.GetOptions{})
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.apply(busybox("load", shell, "  nodeName: server") + fmt.Sprintf("    resources: {requests: {cpu: %dm}}", node.Status.Allocatable.Cpu().MilliValue()/2))
+	for profile, want := range map[string]string{"default-scheduler": "agent", "packing": "server"} {
+		s.apply(busybox(profile, shell, "  schedulerName: "+profile))
+		s.contains(s.await(profile, "is scheduled", func(p *v1.Pod) bool { return p.Spec.NodeName != "" }).Spec.NodeName, want)
+	}
+	s.apply(`apiVersion: apps/v1
+kind: Deployment
+metadata: {name: racks}
+spec:
+  selector: {matchLabels: {app: racks}}
+  template:
+    metadata: {labels: {app: racks}}
+    spec: {schedulerName: racks, containers: [{name: c, image: "busybox:1.28"}]}`)
+	s.until("the profile rejects nodes without racks, and does not preempt", func() bool {
+		return strings.HasSuffix(s.kubectl("get", "events", "--field-selector=source=racks", "-o", "jsonpath={..message}"), "(missing required label).")
+	})
+}
+
+func (s configured) nodeFailure() {
+	s.contains(s.kubectl("get", "node", "agent", "-o", "yaml"), "proa.dev/heartbeat-interval: 3s")
+	s.do("node", "stop", "agent")
+	s.await("asks", "is evicted", func(p *v1.Pod) bool { return p.DeletionTimestamp != nil })
+}
