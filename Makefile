@@ -79,7 +79,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test why-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-lists
+SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test why-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -196,6 +196,12 @@ compare-pods: setup build ## give the same pods to the upstream kubelet with con
 compare-controllers: setup build ## run the same scenarios with upstream's controllers and scheduler and with proa's; FOCUS=… SEEDS=n FRESH=1 SHOW=1
 	upstream=$(or $(UPSTREAM),$$(go -C test/conformance run ./buildcontrollers)) && \
 		go run ./test/comparecontrollers -upstream "$$upstream" -focus '$(value FOCUS)' $(if $(SEEDS),-seeds $(SEEDS)) $(if $(FRESH),-fresh) $(if $(SHOW),-show)
+
+.PHONY: compare-dns
+COREDNS ?= $(CURDIR)/bin/coredns/bin/coredns
+compare-dns: ## give the same Corefiles and queries to CoreDNS and to proa; COREDNS=/path/to/coredns replaces conda-forge's
+	@$(if $(filter file,$(origin COREDNS)),hack/setup.sh coredns)
+	PROA_COREDNS=$(COREDNS) go test -vet=off -count=1 ./internal/network/dns -run '^TestCorefiles$$'
 
 # The settings are those of upstream's binaries, whose compiled packages this reuses.
 .PHONY: compare-lists

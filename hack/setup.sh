@@ -10,6 +10,7 @@
 #   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
 #   setup.sh helm             Helm from conda-forge, in bin/helm
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
+#   setup.sh coredns          CoreDNS from conda-forge, in bin/coredns
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -35,7 +36,7 @@ for what in "$@"; do
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
     igzip) want igzip isal ;;
-    busybox | helm | kubernetes | traefik) ;; # below
+    busybox | coredns | helm | kubernetes | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -102,6 +103,14 @@ if [[ " $* " = *" kubernetes "* && -z ${KUBERNETES_BIN:-} ]]; then
   if [ ! -x "$prefix/bin/kubelet" ]; then
     command -v micromamba >/dev/null || { say "install micromamba, or set KUBERNETES_BIN to a directory with upstream's binaries"; exit 1; }
     micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge kubernetes-{server,node,client}=1.34.3 etcd coredns
+  fi
+fi
+
+if [[ " $* " = *" coredns "* ]]; then
+  prefix=$(realpath "$(dirname "$0")/..")/bin/coredns
+  if [ ! -x "$prefix/bin/coredns" ]; then
+    command -v micromamba >/dev/null || { say "install micromamba, or pass the path of CoreDNS as COREDNS"; exit 1; }
+    micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge coredns=1.8.4
   fi
 fi
 

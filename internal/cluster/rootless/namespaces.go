@@ -89,7 +89,7 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 		}
 	}
 	if forwarded := cmp.Or(r.NodePorts, defaultNodePorts); err == nil && r.Network.alive() && cmp.Or(c.NodePorts, forwarded) != forwarded {
-		err = fmt.Errorf("ports %s are forwarded to this cluster; run `proa down` first to change --service-node-port-range", forwarded)
+		err = advice.Errorf("ports %s are forwarded to this cluster; run %s first to change --service-node-port-range", forwarded, advice.Run("down"))
 	}
 	if err != nil || c.APIPort == 0 || r.Network.alive() && r.APIPort == c.APIPort {
 		return r, made, err

@@ -1,8 +1,6 @@
 package apiserver
 
 import (
-	"context"
-
 	"github.com/emicklei/go-restful/v3"
 	"k8s.io/client-go/tools/cache"
 
@@ -12,12 +10,6 @@ import (
 // NewInformer returns an informer like the shared ones, which the test runs itself.
 func (s *Server) NewInformer(resource string) cache.SharedIndexInformer {
 	return s.newInformer(resource)
-}
-
-// CheckEncryptionFile reports what a server would reject in an EncryptionConfiguration.
-func CheckEncryptionFile(ctx context.Context, file string) error {
-	_, err := loadEncryption(ctx, file, Resources())
-	return err
 }
 
 // Containers returns the container that serves requests, its router, and one with all routes as the library makes them.
