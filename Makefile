@@ -175,9 +175,9 @@ node-conformance: setup build ## run upstream's node suite (e2e_node) against a 
 
 # KINDS is a regular expression over names like apps/v1/Deployment. GATES and APIS are --feature-gates and
 # --runtime-config. With VERSION, UPSTREAM is a directory with that version's kube-apiserver and kubectl, if you have one.
-compare: setup build ## send the same requests to the official API server and to proa's, and fail where responses differ; VERSION=1.34 KINDS=… RERUN=1 FRESH=1
+compare: setup build ## send the same requests to the official API server and to proa's, and fail where responses differ; VERSION=1.34 KINDS=… QUICK=1 RERUN=1 FRESH=1
 	go -C test/conformance run ./compare -root $(CURDIR) $(EMULATE) -kinds '$(value KINDS)' $(if $(RERUN),-rerun) $(if $(FRESH),-fresh) \
-		$(if $(GATES),-feature-gates $(GATES)) $(if $(APIS),-runtime-config $(APIS))
+		$(if $(QUICK),-quick) $(if $(GATES),-feature-gates $(GATES)) $(if $(APIS),-runtime-config $(APIS))
 
 .PHONY: compare-older
 compare-older:

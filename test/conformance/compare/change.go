@@ -25,6 +25,11 @@ func (c change) String() string {
 	return c.What + " " + c.Path.String()
 }
 
+// isTypical reports whether a quick run sends the change. It selects one plain value for each field, and all omissions.
+func (c change) isTypical() bool {
+	return c.What != "with" || slices.Contains([]string{"a", "1", "true", "50%", "YQ==", "{}", "2026-01-01T00:00:00Z"}, text(c.Value))
+}
+
 // path identifies a field. Field names are strings and list indexes are ints.
 type path []any
 

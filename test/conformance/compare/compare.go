@@ -36,6 +36,7 @@ type comparison struct {
 	// latestSource is upstream's latest source if the servers are older. Its schemas are used, to send them newer fields.
 	latestSource string
 	only         map[string]bool // the requests to send; nil means all
+	quick        bool
 }
 
 // run sends the changes of all selected objects.
@@ -117,7 +118,7 @@ func (c comparison) sendAll(ctx context.Context, t *target, method, subresource 
 			break
 		}
 		request := t.describe(method, subresource) + " " + change.String()
-		if c.only != nil && !c.only[request] {
+		if c.only != nil && !c.only[request] || c.quick && !change.isTypical() {
 			continue
 		}
 		g.Go(func() error {

@@ -12,3 +12,6 @@
 - versions: 1.34 1.35
   match: '^proa lacks: role (/system:controller:(expand-controller|persistent-volume-binder) get services$|kube-system/system::leader-locking\S+ \S+ configmaps)'
   reason: Upstream removed these permissions as unused. Raising the version would not revoke them.
+- versions: 1.34 1.35 1.36 1.37
+  match: 'resource /api/v1 \{"name":"namespaces/finalize"'
+  reason: proa also serves GET and PATCH of this subresource, and does not remove routes.

@@ -48,11 +48,11 @@ func main() {
 
 // options are the command's flags.
 type options struct {
-	root, out    string
-	kinds        regexp.Regexp
-	rerun, fresh bool
-	assets       assets.Config
-	shared       []string // flags of both servers
+	root, out           string
+	kinds               regexp.Regexp
+	rerun, fresh, quick bool
+	assets              assets.Config
+	shared              []string // flags of both servers
 }
 
 func parse(args []string) (o options, _ error) {
@@ -61,6 +61,7 @@ func parse(args []string) (o options, _ error) {
 	f.TextVar(&o.kinds, "kinds", regexp.MustCompile(""), "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$; discovery, rules and identities select those parts")
 	f.StringVar(&o.out, "out", "", "output file for the differences, relative to -root (default .cache/compareVERSION.txt)")
 	f.BoolVar(&o.rerun, "rerun", false, "send only the requests that failed the previous run")
+	f.BoolVar(&o.quick, "quick", false, "try one value for each field instead of several")
 	f.BoolVar(&o.fresh, "fresh", false, "send the official server also the requests on which it agreed with proa before")
 	f.StringVar(&o.assets.Minor, "kubernetes-version", "", "version to compare, such as 1.34 (default: the latest)")
 	f.StringVar(&o.assets.Given, "upstream", "", "directory with that version's kube-apiserver, which is otherwise built")
@@ -80,7 +81,9 @@ func parse(args []string) (o options, _ error) {
 func (o options) selects(part string) bool { return o.kinds.MatchString(part) && !o.rerun }
 
 // isComplete reports whether the run sends every request that wording.txt and known.yaml can refer to.
-func (o options) isComplete() bool { return o.kinds.String() == "" && !o.rerun && o.shared == nil }
+func (o options) isComplete() bool {
+	return o.kinds.String() == "" && !o.rerun && !o.quick && o.shared == nil
+}
 
 func run(ctx context.Context, args []string) error {
 	o, err := parse(args)
@@ -128,7 +131,7 @@ func compareObjects(ctx context.Context, servers pair, programs assets.APIServer
 	if err != nil {
 		return err
 	}
-	c, failed := comparison{servers: servers, latestSource: programs.LatestSource}, o.out+".failed"
+	c, failed := comparison{servers: servers, quick: o.quick, latestSource: programs.LatestSource}, o.out+".failed"
 	c.agreed = openAgreed(o.assets.Cache, fmt.Sprint(programs.Server, binary.ModTime().Unix(), o.shared, responseSource, serverSource))
 	if o.fresh {
 		clear(c.agreed.keys)

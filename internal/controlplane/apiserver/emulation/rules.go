@@ -34,6 +34,7 @@ var rules = map[string]rule{
 	"cidr-host-bits-rejected":            both(accepting[*networkingv1.NetworkPolicy]("", hostBits), accepting[*v1.Service]("", hostBits)),
 	"claim-unused-condition":             withoutUnusedCondition,
 	"container-restart-rules":            droppingFromPodSpecs(dropRestartRules),
+	"csidriver-scheduling-required":      accepting[*storagev1.CSIDriver]("preventPodSchedulingIfMissing", ""),
 	"csinode-allocatable-mutable":        rejectingUpdate("", checkAllocatable),
 	"external-ips-deprecated":            notWarning[*v1.Service]("spec.externalIPs is deprecated"),
 	"image-volumes":                      droppingFromPodSpecs(dropImageVolumes),

@@ -147,6 +147,10 @@
       spec:
         initContainers: [{name: side, image: i, restartPolicy: Always}]
         containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [&restart {action: Restart, exitCodes: {operator: In, values: [1]}}]}]
+- name: csidriver-scheduling-required
+  version: "1.36"
+  want: '^201 .*"seLinuxMount":false}'
+  requests: [{send: "POST /apis/storage.k8s.io/v1/csidrivers?dryRun=All", body: {metadata: {name: d}}}]
 - name: csinode-allocatable-mutable
   version: "1.34"
   want: ^422
