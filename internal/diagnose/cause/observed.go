@@ -1,7 +1,6 @@
 package cause
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -21,6 +20,9 @@ type suspect struct {
 	clues   []string // words with which a log would report it
 	common  bool     // healthy applications often do the same
 }
+
+// noteAge is how long a running pod keeps a note about a failure that has not recurred.
+const noteAge = time.Hour
 
 // suspects explains a pod's observations, and omits those whose cause has been fixed.
 func (e *engine) suspects(r explain.Report) (all []suspect) {
@@ -65,6 +67,7 @@ func (e *engine) withObserved(r explain.Report, own []finding, named bool) []fin
 			f.Because = lines(f.Because, fmt.Sprintf("seen %s, last %s ago", explain.Count(w.seen.Count, "time"), explain.Duration(max(e.Now.Sub(w.seen.Last), 0))))
 		}
 		switch {
+		case w.weight == unrelated && !finished(r.Pod) && e.Now.Sub(w.seen.Last) > noteAge:
 		case w.weight == unrelated, w.weight == possible && all[0].weight > possible:
 			f.Severity, f.Because = explain.Info, lines(f.Because, "this is harmless if the application does not depend on it")
 			notes = append(notes, f)
@@ -72,7 +75,10 @@ func (e *engine) withObserved(r explain.Report, own []finding, named bool) []fin
 			f.Severity, f.Because = explain.Warning, lines(f.Because, "this may be unrelated to the pod's failure")
 			doubts = append(doubts, f)
 		default:
-			if f.Severity = explain.Error; w.weight == confirmed && !named {
+			if f.Severity = explain.Error; w.Severity == explain.Progress {
+				f.Severity = w.symptom.Severity
+			}
+			if w.weight == confirmed && !named {
 				f.Subject, f.Log, f.Because = w.symptom.Subject, w.symptom.Log, lines(f.Because, "as a result, it "+w.symptom.What)
 				replaced = append(replaced, w.symptom.Subject)
 			}
@@ -110,82 +116,4 @@ func (e *engine) observedInJob(j *batchv1.Job) (found []finding) {
 		found = append(append(found, s.roots...), s.finding)
 	}
 	return found
-}
-
-// weight is how well a suspect explains a symptom.
-type weight int
-
-const (
-	unrelated weight = iota
-	possible
-	probable
-	confirmed
-)
-
-type weighed struct {
-	suspect
-	symptom finding
-	weight  weight
-	line    int // the last log line that reports it, counted from 1
-}
-
-// weighAll pairs each suspect with the symptom that it explains best, and returns the most convincing first.
-func (e *engine) weighAll(r explain.Report, own []finding) (all []weighed) {
-	for _, s := range e.suspects(r) {
-		best := weighed{suspect: s}
-		for _, symptom := range own {
-			if weight, line := e.weigh(r.Pod, s, symptom); weight > best.weight {
-				best = weighed{s, symptom, weight, line}
-			}
-		}
-		all = append(all, best)
-	}
-	slices.SortStableFunc(all, func(a, b weighed) int { return cmp.Or(int(b.weight-a.weight), b.line-a.line) })
-	return all
-}
-
-// showsFailure reports whether f is a symptom, or will be one after its grace period.
-func showsFailure(f finding) bool {
-	if f.Severity == explain.Progress {
-		f.Severity = explain.Error
-	}
-	return f.IsSymptom()
-}
-
-func (e *engine) weigh(p *v1.Pod, s suspect, symptom finding) (w weight, line int) {
-	if !showsFailure(symptom) || p.DeletionTimestamp != nil || s.Subject != "" && s.Subject != symptom.Subject || s.seen.Last.Before(relevantSince(p, symptom)) {
-		return unrelated, 0
-	}
-	switch w, line = weighLog(s, symptom.Log); {
-	case s.seen.Kind == observation.Throttled && symptom.Reason == explain.Crash:
-		w = possible
-	case s.seen.Kind == observation.Throttled:
-		w = confirmed
-	}
-	// A pod that is still starting has a problem only if it keeps retrying something that will keep failing.
-	stuck := w >= probable && s.Severity != explain.Progress && s.seen.Last.Sub(s.seen.First) >= explain.Patience
-	if !symptom.IsProblem() && (!stuck || w < confirmed && symptom.Reason != explain.InitRunning) {
-		return unrelated, 0
-	}
-	return w, line
-}
-
-// relevantSince returns the time before which nothing can have caused a symptom: the start of the container's failed run
-// or, after a long run, some minutes before the failure.
-func relevantSince(p *v1.Pod, symptom finding) time.Time {
-	const lookBack, tolerance = 5 * time.Minute, 2 * time.Second
-	started, failed := time.Time{}, symptom.Since
-	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		switch exit := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated); {
-		case s.Name != symptom.Subject:
-		case s.State.Running != nil && (exit == nil || symptom.Reason == explain.NotReady):
-			started = s.State.Running.StartedAt.Time
-		case exit != nil:
-			started, failed = exit.StartedAt.Time, exit.FinishedAt.Time
-		}
-	}
-	if failed.Sub(started) > lookBack {
-		return failed.Add(-lookBack)
-	}
-	return started.Add(-tolerance)
 }

@@ -21,7 +21,11 @@ func (a *Report) Why(w io.Writer, s Style, now time.Time, limit int) {
 	for _, f := range a.Findings {
 		f.write(w, s, now, a.namespace())
 	}
-	a.writeGaps(w, s)
+	if a.Pod == nil { // a deleted pod has no findings
+		a.writeObserved(w, s, limit)
+	} else {
+		a.writeGaps(w, s)
+	}
 	e := a.Explanation
 	if e == nil {
 		if a.StatusOnly {

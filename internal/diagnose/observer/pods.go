@@ -121,13 +121,17 @@ func (o *Observer) recordAt(source netip.Addr, seen observation.Observation) boo
 }
 
 // gapsOf returns what a pod's own settings hide. p may be nil.
-func gapsOf(p *v1.Pod) []observation.Gap {
+func gapsOf(p *v1.Pod) (gaps []observation.Gap) {
 	switch {
 	case p == nil:
+		return nil
 	case p.Spec.HostNetwork:
-		return []observation.Gap{{What: "DNS lookups and connections", Because: "the pod uses hostNetwork"}}
+		gaps = append(gaps, observation.Gap{What: "DNS lookups and connections", Because: "the pod uses hostNetwork"})
 	case p.Spec.DNSPolicy == v1.DNSDefault || p.Spec.DNSPolicy == v1.DNSNone:
-		return []observation.Gap{{What: "lookups at other DNS servers", Because: "the pod's dnsPolicy is " + string(p.Spec.DNSPolicy)}}
+		gaps = append(gaps, observation.Gap{What: "lookups at other DNS servers", Because: "the pod's dnsPolicy is " + string(p.Spec.DNSPolicy)})
 	}
-	return nil
+	if p.Spec.RuntimeClassName != nil {
+		gaps = append(gaps, observation.Gap{What: "system calls", Because: "the pod has a RuntimeClass"})
+	}
+	return gaps
 }
