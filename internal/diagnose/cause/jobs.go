@@ -63,7 +63,9 @@ func (e *engine) failedJob(j *batchv1.Job, end *batchv1.JobCondition) []finding 
 	owned := pods.ownedBy(e, j)
 	found := onlyErrors(follow(e, owned...))
 	if len(found) == 0 {
-		found = e.observedInJob(j)
+		if found = e.observedInJob(j); hasError(found) {
+			return found
+		}
 	}
 	f := finding{Reason: end.Reason, What: "has failed", Because: end.Message, Since: end.LastTransitionTime.Time}
 	switch {

@@ -79,7 +79,7 @@ func (e *engine) withObserved(r explain.Report, own []finding, named bool) []fin
 				f.Severity = w.symptom.Severity
 			}
 			if w.weight == confirmed && !named {
-				f.Subject, f.Log, f.Because = w.symptom.Subject, w.symptom.Log, lines(f.Because, "as a result, it "+w.symptom.What)
+				f.Subject, f.Log, f.Because = w.symptom.Subject, w.symptom.Log, lines(f.Because, "it "+w.symptom.What)
 				replaced = append(replaced, w.symptom.Subject)
 			}
 			causes = append(append(causes, w.roots...), f)

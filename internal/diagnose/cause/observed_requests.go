@@ -60,13 +60,17 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 		}
 	}
 	s.Reason, s.What = "APIRequestDenied", "is forbidden to "+explain.Enumerate(sets.List(texts))
-	s.Because = lines(fmt.Sprintf("no role of its service account %s/%s allows that", account.Namespace, account.Name), e.nearBinding(p, account, latest))
+	near, correction := e.nearBinding(p, account, latest)
+	s.Because = lines(fmt.Sprintf("no role of its service account %s/%s allows that", account.Namespace, account.Name), near)
 	var objects []any
 	for _, namespace := range slices.Sorted(maps.Keys(rules)) {
 		objects = append(objects, grant(account, namespace, compactRules(rules[namespace]))...)
 	}
 	if len(objects) > 0 {
 		s.Remedy, s.Manifest = "if the application should have this access, apply this role and binding", manifestOf(objects...)
+		if correction != "" {
+			s.Remedy = correction + "\notherwise, " + s.Remedy
+		}
 		if account.Name == "default" {
 			s.Remedy += "; they apply to every pod in the namespace that sets no serviceAccountName"
 		}
@@ -124,36 +128,37 @@ func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) 
 	}
 }
 
-// nearBinding describes a binding that seems meant to allow a request, or returns "".
-func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Request) string {
-	describe := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) string {
+// nearBinding describes a binding that seems meant to allow a request, if there is one, and how to make it do so.
+func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
+	check := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) {
 		for _, s := range subjects {
 			s.Namespace = cmp.Or(s.Namespace, b.GetNamespace())
-			if s.Kind != account.Kind || s.Namespace != account.Namespace && (s.Name != account.Name || s.Name == "default") {
+			if because != "" || s.Kind != account.Kind || s.Namespace != account.Namespace && (s.Name != account.Name || s.Name == "default") {
 				continue
 			}
 			rules, absent := e.rulesOfRole(b.GetNamespace(), role)
+			inScope := b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
 			switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
 			case s == account && absent:
-				return fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name)
-			case s == account && covers && b.GetNamespace() != "" && b.GetNamespace() != r.Namespace:
-				return fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace())
-			case s != account && covers && (b.GetNamespace() == "" || b.GetNamespace() == r.Namespace):
-				return fmt.Sprintf("%s allows it for service account %s/%s: check the pod's serviceAccountName and the binding's subject", refOf(b), s.Namespace, s.Name)
+				because = fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name)
+				remedy = "create that role, or recreate the binding with the right roleRef"
+			case s == account && covers && !inScope:
+				because = fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace())
+			case s != account && covers && inScope:
+				because = fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), s.Namespace, s.Name)
+				remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
 			}
 		}
-		return ""
 	}
-	var found []string
 	for _, b := range (kind[*rbacv1.RoleBinding]{Group: rbacv1.GroupName, Kind: "RoleBinding"}).hints(e, p.Namespace) {
-		found = append(found, describe(b, b.RoleRef, b.Subjects))
+		check(b, b.RoleRef, b.Subjects)
 	}
 	for _, b := range (kind[*rbacv1.ClusterRoleBinding]{Group: rbacv1.GroupName, Kind: "ClusterRoleBinding"}).hints(e, "") {
 		if !strings.HasPrefix(b.Name, "system:") {
-			found = append(found, describe(b, b.RoleRef, b.Subjects))
+			check(b, b.RoleRef, b.Subjects)
 		}
 	}
-	return cmp.Or(found...)
+	return because, remedy
 }
 
 func (e *engine) rulesOfRole(namespace string, ref rbacv1.RoleRef) (rules []rbacv1.PolicyRule, absent bool) {

@@ -64,7 +64,11 @@ func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report
 	if current.Pod == nil {
 		return
 	}
-	ctx, cancel = context.WithTimeout(ctx, connect.Timeout)
+	timeout := connect.Timeout
+	if len(current.Observed.Observations) > 0 { // the API server responds, and these mean nothing without its objects
+		timeout = readTimeout
+	}
+	ctx, cancel = context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if s, err := newSession(ctx, a); err == nil {
 		current.Pod.SetGroupVersionKind(v1.SchemeGroupVersion.WithKind("Pod"))

@@ -172,8 +172,8 @@ cases:
   - {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: reader}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}, subjects: [{kind: ServiceAccount, name: operator}]}
   objects:
   - {<<: *job, spec: {backoffLimit: 0, template: {spec: {<<: *quick, restartPolicy: Never, containers: [{<<: *curl, args: ['$(API)/api/v1/namespaces/NAMESPACE/pods && exec sleep 9999']}]}}}}
-  cause: 'NAMESPACE/operator: check the pod''s serviceAccountName'
-  advice: 'apply this role'
+  cause: 'allows it for service account NAMESPACE/operator'
+  advice: '^if that binding is meant.*serviceAccountName'
 - name: api-role-misspelt
   before:
   - *account
@@ -251,7 +251,7 @@ cases:
   - {<<: *service, metadata: {name: billing, namespace: NAMESPACE-b}}
   - {<<: *policy, metadata: {name: same-namespace, namespace: NAMESPACE-b}, spec: {podSelector: {}, ingress: [{from: [{podSelector: {}}]}]}}
   objects:
-  - {<<: *job, spec: {backoffLimit: 0, template: {spec: {<<: *quick, restartPolicy: Never, containers: [{<<: *curl, args: ['curl -sSf -m 3 http://billing.NAMESPACE-b && exec sleep 9999']}]}}}}
+  - {<<: *job, spec: {backoffLimit: 0, template: {spec: {<<: *quick, restartPolicy: Never, containers: [{<<: *curl, args: ['curl -sSf -m 3 --retry 8 --retry-delay 2 --retry-connrefused http://billing.NAMESPACE-b && exec sleep 9999']}]}}}}
   cause: 'NAMESPACE-b/same-namespace'
   advice: 'job-name=task in namespace NAMESPACE'
 - name: drop-dns
