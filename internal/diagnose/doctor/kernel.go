@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
@@ -83,7 +84,7 @@ func ruleOf(family nftables.TableFamily, kind nftables.ChainType, hook *nftables
 		}
 		table := c.AddTable(&nftables.Table{Family: family, Name: "proa-doctor"})
 		chain := c.AddChain(&nftables.Chain{Table: table, Name: fmt.Sprint(kind, *hook), Type: kind, Hooknum: hook, Priority: nftables.ChainPriorityFilter})
-		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: exprs})
+		nft.AddRule(c, chain, exprs)
 		return c.Flush()
 	}
 }

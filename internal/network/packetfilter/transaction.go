@@ -103,7 +103,7 @@ func (tx *transaction) update(added, removed *nft.Change) {
 	}
 	for name, c := range added.Chains {
 		for _, r := range c.Rules {
-			tx.conn.AddRule(&nftables.Rule{Table: table, Chain: &nftables.Chain{Table: table, Name: name}, Exprs: r.Exprs()})
+			nft.AddRule(tx.conn, &nftables.Chain{Table: table, Name: name}, r.Exprs())
 		}
 	}
 	tx.remove(table, added, removed)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/network/netnstest"
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 // run runs a shell script in a network namespace of the test, and returns its output.
@@ -94,6 +95,11 @@ func TestOnlyAPodItselfCanUseItsAddress(t *testing.T) {
 		send(t, nsA, podA[i], port9000(podB[i]), "from a pod")
 		in.expect("from a pod")
 	}
+}
+
+func TestOnlyAPodItselfCanUseItsAddressWithSubstitutes(t *testing.T) {
+	t.Setenv(nft.SubstitutesEnv, "1")
+	TestOnlyAPodItselfCanUseItsAddress(t)
 }
 
 func TestIPv4OnlyPodCannotReachNodeOverLinkLocalIPv6(t *testing.T) {

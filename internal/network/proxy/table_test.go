@@ -411,3 +411,9 @@ func TestEachClusterOnAHostHasItsOwnLoadBalancerAddress(t *testing.T) {
 		t.Errorf("the response is from %v", got)
 	}
 }
+
+func TestServicesWorkWithSubstitutes(t *testing.T) {
+	t.Setenv(nft.SubstitutesEnv, "1")
+	t.Run("cluster addresses", TestClusterAddresses)
+	t.Run("node ports", TestNodePorts)
+}
