@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"regexp"
 	"slices"
 
@@ -91,13 +92,18 @@ func (d *document) encode() ([]byte, error) {
 func (d *document) clusterOf(access Access) string {
 	for _, item := range items(field(d.root, "clusters")) {
 		cluster := field(item, "cluster")
-		if len(access.CA) > 0 && value(field(cluster, "certificate-authority-data")) == encoded(access.CA) {
-			return value(field(item, "name"))
-		}
+		sameCA := len(access.CA) > 0 && value(field(cluster, "certificate-authority-data")) == encoded(access.CA)
 		for _, e := range items(field(cluster, "extensions")) {
-			if value(field(e, "name")) == extension && value(field(e, "extension", "data-dir")) == access.DataDir {
+			switch dir := value(field(e, "extension", "data-dir")); {
+			case value(field(e, "name")) != extension:
+			case dir == access.DataDir:
 				return value(field(item, "name"))
+			case !path.IsAbs(dir) || !path.IsAbs(access.DataDir):
+				sameCA = false // a directory in a container cannot move, so one cluster is a restored backup of the other
 			}
+		}
+		if sameCA {
+			return value(field(item, "name"))
 		}
 	}
 	return ""

@@ -182,3 +182,10 @@ func TestMergeKeepsWindowsLineEndings(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestBackupRestoredInAContainerGetsItsOwnContext(t *testing.T) {
+	text, _, _ := merge(nil, Access{DataDir: "/data", CA: []byte("ca")}, []string{"a"})
+	if _, name, err := merge(text, Access{DataDir: "b:/data", CA: []byte("ca")}, []string{"b"}); name != "b" {
+		t.Errorf("got %q, %v", name, err)
+	}
+}
