@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command proa runs Kubernetes Pods: the whole system in one binary.
 package main
 

@@ -12,10 +12,10 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/container"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/driver"
+	"github.com/proa-project/proa/internal/driver/link"
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
-
-const repository = "ghcr.io/proa-project/proa"
 
 // writeImage writes the container image as an OCI archive. Each argument is a directory that is named after an
 // architecture and holds its binary and licenses.
@@ -30,7 +30,7 @@ func writeImage(args []string) error {
 	}
 	var images []*imagetest.Built
 	for _, dir := range flags.Args() {
-		layer, err := proaLayer(dir)
+		layer, err := proaLayer(dir, "usr/share/doc/proa/LICENSE", "usr/share/doc/proa/THIRD_PARTY_NOTICES.txt")
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func writeImage(args []string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(index.WriteOCIArchive(f, repository+":"+*version), f.Close())
+	return errors.Join(index.WriteOCIArchive(f, driver.Repository+":"+*version), f.Close())
 }
 
 func imageConfig(version string) ocispec.ImageConfig {
@@ -105,16 +105,41 @@ func publicRoots() (bundle []byte, err error) {
 	return bundle, nil
 }
 
-func proaLayer(dir string) (imagetest.Layer, error) {
+// proaLayer returns proa and the given files, each read from dir by its base name.
+func proaLayer(dir string, paths ...string) (imagetest.Layer, error) {
 	layer := imagetest.Layer{{Path: "usr/"}, {Path: "usr/bin/"}, {Path: "usr/share/"}, {Path: "usr/share/doc/"}, {Path: "usr/share/doc/proa/"}}
-	for _, f := range []imagetest.File{
-		{Path: "usr/bin/proa", Mode: 0o755}, {Path: "usr/share/doc/proa/LICENSE"}, {Path: "usr/share/doc/proa/THIRD_PARTY_NOTICES.txt"},
-	} {
-		var err error
-		if f.Body, err = os.ReadFile(filepath.Join(dir, filepath.Base(f.Path))); err != nil {
+	for _, path := range append(paths, "usr/bin/proa") {
+		body, err := os.ReadFile(filepath.Join(dir, filepath.Base(path)))
+		if err != nil {
 			return nil, err
+		}
+		f := imagetest.File{Path: path, Body: body}
+		if filepath.Dir(path) == "usr/bin" {
+			f.Mode = 0o755
 		}
 		layer = append(layer, f)
 	}
-	return layer, nil
+	return append(layer, imagetest.File{Path: link.Gateway[1:], Type: tar.TypeLink, Link: "usr/bin/proa", Mode: 0o755}), nil
+}
+
+// writeDevelopmentImage writes the image of the files of `make build`, in a format that every Docker can load.
+func writeDevelopmentImage(args []string) error {
+	flags := flag.NewFlagSet("development-image", flag.ExitOnError)
+	version := flags.String("version", "", "version of the build")
+	output := flags.String("o", "", "where to write the archive")
+	_ = flags.Parse(args) // Parse exits on an error
+	base, baseErr := baseLayer()
+	layer, err := proaLayer(flags.Arg(0), "usr/bin/proa-keeper", "usr/bin/pause", "usr/bin/quickstart.tar", "usr/bin/gateway-api.yaml")
+	if err := errors.Join(baseErr, err); err != nil {
+		return err
+	}
+	image, err := imagetest.Build(imagetest.Image{Layers: []imagetest.Layer{base, layer}, Config: imageConfig(*version), Plain: true})
+	if err != nil {
+		return err
+	}
+	f, err := os.Create(*output)
+	if err != nil {
+		return err
+	}
+	return errors.Join(image.WriteDockerArchive(f, driver.Repository+":"+*version), f.Close())
 }

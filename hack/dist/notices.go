@@ -51,7 +51,8 @@ const noticesHeader = `Third-party notices for proa %[1]s
 proa is licensed under the Apache License 2.0. Its binary contains the components below.
 
 glibc and libseccomp are under the GNU Lesser General Public License 2.1, and are linked
-statically into the embedded container runtime. You may modify them and relink proa. Their
+statically into the container runtime that the Linux binary embeds.
+You may modify them and relink proa. Their
 exact sources, and those of proa, are in proa-lgpl-sources.tar, next to the other files of
 this release: https://github.com/proa-project/proa/releases/tag/%[1]s
 docs/internals/releasing.md in proa's source has the steps.

@@ -101,6 +101,7 @@ func (s *system) run(ctx context.Context) error {
 		return nil
 	})
 	mux := s.controlRoutes()
+	control.HandleBriefStatus(mux, s.statusWithoutProblem)
 	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.status, stop) })
 
 	err := s.start(ctx, components)

@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/driver/gateway"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -34,7 +35,7 @@ func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config)
 	err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, ingressTimeout, true, func(ctx context.Context) (bool, error) {
 		status, err := control.Dial(c.Layout.Control()).Status(ctx)
 		if err == nil {
-			local, err = ingressPort(status)
+			local, err = ingressPort(gateway.AsSeenByClient(status))
 		}
 		return local != 0, err
 	})

@@ -33,6 +33,7 @@ context. Select a cluster with --name or, if it has no name, with --data-dir.`,
 			for i, c := range clusters {
 				clusters[i].Ephemeral = c.Ephemeral || c.Running && runsEphemeral(cmd.Context(), c.DataDir)
 			}
+			clusters = append(clusters, driverClient().List(cmd.Context())...)
 			if format == asJSON {
 				return writeJSON(cmd.OutOrStdout(), map[string]any{"clusters": clusters})
 			}

@@ -36,6 +36,9 @@ func Main(args []string, servers Servers) int {
 	if calledAsKind(root, args) {
 		args = append([]string{"proa", "kind"}, args[1:]...)
 	}
+	if code, handled := runDriver(ctx, args); handled {
+		return code
+	}
 	root.SetArgs(protectLeadingName(root, args[1:]))
 	err := explainUnknown(root, args[1:])
 	if err == nil {

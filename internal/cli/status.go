@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/driver/gateway"
 	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -52,6 +53,7 @@ selected nodes are ready.`,
 			} else if err != nil {
 				return err
 			}
+			status = gateway.AsSeenByClient(status)
 			status.Ready = status.Usable()
 			if err := printStatus(cmd.OutOrStdout(), status, format); err != nil {
 				return err

@@ -54,7 +54,7 @@ func readRequest(cmd *cobra.Command) (r request, err error) {
 	if slices.Contains(r.reset, settings.ResetAll) || slices.Contains(r.reset, settings.RegistriesKey) {
 		defaults[settings.RegistriesKey] = []string{settings.NoRegistries}
 	}
-	if err := exportProxy(r.values); err != nil {
+	if err := errors.Join(checkDriver(r.values), exportProxy(r.values)); err != nil {
 		return r, err
 	}
 	return r.over(defaults)

@@ -2,20 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"runtime"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/config/version"
 )
-
-// versions are the fields of `proa version -o json`.
-type versions struct {
-	Version    string `json:"version"`
-	Kubernetes string `json:"kubernetes"` // the Kubernetes API version that proa serves
-	Go         string `json:"go"`
-	Platform   string `json:"platform"`
-}
 
 func newVersion() *cobra.Command {
 	var format output
@@ -26,7 +17,7 @@ func newVersion() *cobra.Command {
 		Annotations: declare(reads, needsNothing),
 		Args:        cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := versions{version.Proa, version.Kubernetes, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
+			v := version.Current()
 			if format == asJSON {
 				return writeJSON(cmd.OutOrStdout(), v)
 			}
@@ -38,4 +29,4 @@ func newVersion() *cobra.Command {
 	return cmd
 }
 
-func versionText() string { return version.Proa + " (Kubernetes " + version.Kubernetes + ")" }
+func versionText() string { return version.Current().String() }

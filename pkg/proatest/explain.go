@@ -43,7 +43,7 @@ func (c *Cluster) explain() {
 		if inState[state]++; inState[state] > podsShown {
 			continue
 		}
-		c.show("why", pod.Name, "--namespace", c.namespace, "--data-dir", c.server.data)
+		c.show("why", pod.Name, "--namespace", c.namespace, c.server.selection())
 		if pod.Status.Phase != v1.PodPending {
 			c.show("kubectl", "logs", pod.Name, "--all-containers", "--prefix", "--tail=50", "--namespace", c.namespace)
 		}

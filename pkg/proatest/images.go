@@ -34,7 +34,7 @@ func (c *Cluster) ImageFromFS(name string, fsys fs.FS, command ...string) {
 	c.t.Helper()
 	archive, err := imageArchive(name, fsys, command)
 	if err == nil {
-		_, err = c.server.run(archive, "image", "import", "-", "--data-dir", c.server.data)
+		_, err = c.server.run(archive, "image", "import", "-", c.server.selection())
 	}
 	if err != nil {
 		c.t.Fatalf("proatest: image %s: %v", name, err)

@@ -31,7 +31,7 @@ type sharedServer struct {
 func Main(m *testing.M, with ...Option) {
 	shared.wanted, shared.options = true, with
 	code := m.Run()
-	if shared.server != nil {
+	if shared.server != nil && shared.err == nil {
 		if err := shared.server.stop(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = max(code, 1)

@@ -11,6 +11,8 @@
 // needs no root. It stops when the test ends, even if the test is killed, and leaves nothing behind. Several clusters
 // can run concurrently, within and across test binaries.
 //
+// On macOS and Windows, and on Linux with PROA_DRIVER=docker, the cluster runs in a container and needs no root.
+//
 // The proa binary is taken from $PROA, then from PATH, then from the module's tools (go get -tool
 // github.com/proa-project/proa/cmd/proa).
 package proatest

@@ -17,7 +17,8 @@ import (
 // server is a running proa process.
 type server struct {
 	binary     string
-	data       string // data directory
+	data       string // data directory; for a container, only its kubeconfig is there
+	name       string // set if the cluster runs in a container
 	cmd        *exec.Cmd
 	log        *tail
 	warnings   warnings
@@ -36,11 +37,15 @@ func startServer(with []Option) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := options{args: []string{"server", "--ephemeral", "--data-dir", data}}
+	var o options
 	for _, option := range with {
 		option(&o)
 	}
-	s := &server{binary: binary, data: data, cmd: exec.Command(binary, o.args...), log: &tail{}}
+	s := &server{binary: binary, data: data, log: &tail{}}
+	if usesContainer() {
+		return s, s.startContainer(o.args)
+	}
+	s.cmd = exec.Command(binary, append([]string{"server", "--ephemeral", "--data-dir", data}, o.args...)...)
 	s.cmd.Stderr = io.MultiWriter(s.log, &s.warnings)
 	out, err := s.cmd.StdoutPipe()
 	if err != nil {
@@ -50,20 +55,35 @@ func startServer(with []Option) (*server, error) {
 		return nil, errors.Join(err, os.Remove(data))
 	}
 	if s.kubeconfig, err = io.ReadAll(out); err == nil && len(s.kubeconfig) > 0 {
-		s.config, err = clientcmd.RESTConfigFromKubeConfig(s.kubeconfig)
-		if err != nil {
-			return nil, errors.Join(err, s.stop())
-		}
-		s.config.QPS = -1 // disable client-side rate limiting; the server has its own limits
-		return s, nil
+		return s, s.configure()
 	}
 	err = errors.Join(err, s.cmd.Wait())
 	_ = os.Remove(data) // the server may already have removed it
 	return nil, fmt.Errorf("proatest: the cluster failed to start: %w\n%s", err, s.log)
 }
 
+// configure parses the kubeconfig, and stops the server if that fails.
+func (s *server) configure() (err error) {
+	if s.config, err = clientcmd.RESTConfigFromKubeConfig(s.kubeconfig); err != nil {
+		return errors.Join(err, s.stop())
+	}
+	s.config.QPS = -1 // disable client-side rate limiting; the server has its own limits
+	return nil
+}
+
+// selection returns the flag that selects the cluster.
+func (s *server) selection() string {
+	if s.name != "" {
+		return "--cluster=" + s.name
+	}
+	return "--data-dir=" + s.data
+}
+
 // stop terminates the server, which deletes the cluster.
 func (s *server) stop() error {
+	if s.name != "" {
+		return s.stopContainer()
+	}
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("proatest: stop the cluster: %w\n%s", err, s.log)
 	}

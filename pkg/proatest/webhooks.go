@@ -54,6 +54,9 @@ func (c *Cluster) webhooks(fsys fs.FS) (WebhookServer, error) {
 	if err := listener.Close(); err != nil {
 		return s, err
 	}
+	if err := c.exposePort(s.Port); err != nil {
+		return s, err
+	}
 	ca, err := writeCertificate(s.CertDir, s.Host)
 	if err != nil {
 		return s, err

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
@@ -49,6 +50,14 @@ func Prepare() error {
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil { // volumes with mountPropagation need shared mounts
 		return fmt.Errorf("share the container's mounts: %w", err)
+	}
+	return AdaptToKernel()
+}
+
+// AdaptToKernel lets this process's children run on the kernel of a desktop VM that lacks some of nftables.
+func AdaptToKernel() error {
+	if nft.NeedsSubstitutes() {
+		return os.Setenv(nft.SubstitutesEnv, "1")
 	}
 	return nil
 }

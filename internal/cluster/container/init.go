@@ -43,7 +43,7 @@ func (i Init) Run(ctx context.Context) error {
 		switch status, ok := reapUntil(ctx, exited, pid); {
 		case !ok:
 			return i.shutDown(exited, pid)
-		case status.Signaled() || status.ExitStatus() != 0 && i.Crashed():
+		case i.crashed(status):
 			fmt.Fprintln(i.Log, "The server has crashed; starting it again")
 			delay, cancel := context.WithTimeout(ctx, restartDelay)
 			reapUntil(delay, exited, noProcess)
@@ -59,6 +59,39 @@ func (i Init) Run(ctx context.Context) error {
 	return i.shutDown(exited, noProcess)
 }
 
+// Adopt is like Run for a server that a command has started in the background. find returns its PID, or 0. i.Server is
+// the command that starts it again after a crash. If it is nil, the cluster is ephemeral, and ends with its server.
+func (i Init) Adopt(ctx context.Context, find func() int) error {
+	exited := make(chan os.Signal, 1)
+	signal.Notify(exited, unix.SIGCHLD)
+	defer signal.Stop(exited)
+	for server := noProcess; ctx.Err() == nil; {
+		if server == noProcess || unix.Kill(server, 0) != nil { // its own parent may have reaped it
+			server = cmp.Or(find(), noProcess)
+		}
+		turn, cancel := context.WithTimeout(ctx, restartDelay)
+		status, ok := reapUntil(turn, exited, server)
+		if cancel(); !ok || !i.crashed(status) {
+			continue
+		}
+		if i.Server == nil {
+			break
+		}
+		fmt.Fprintln(i.Log, "The server has crashed; starting it again")
+		if _, err := spawn(i.Server); err != nil {
+			return err
+		}
+	}
+	if i.Server == nil {
+		return i.down(exited)
+	}
+	return i.shutDown(exited, noProcess)
+}
+
+func (i Init) crashed(status unix.WaitStatus) bool {
+	return status.Signaled() || status.ExitStatus() != 0 && i.Crashed()
+}
+
 // shutDown stops the server, which terminates its pods gracefully, and then runs the i.Down command. The only time
 // limit is the container engine's stop timeout.
 func (i Init) shutDown(exited <-chan os.Signal, server int) error {
@@ -69,6 +102,10 @@ func (i Init) shutDown(exited <-chan os.Signal, server int) error {
 		_ = unix.Kill(server, unix.SIGTERM) // the server is a child that has not been reaped, so this cannot fail
 		reapUntil(context.Background(), exited, server)
 	}
+	return i.down(exited)
+}
+
+func (i Init) down(exited <-chan os.Signal) error {
 	pid, err := spawn(i.Down)
 	if err != nil {
 		return err

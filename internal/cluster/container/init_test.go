@@ -81,3 +81,22 @@ func TestPrepareLeavesAHostAlone(t *testing.T) {
 		t.Error("Prepare changed the mounts of a host")
 	}
 }
+
+func TestAdoptedServerIsRestartedUnlessEphemeral(t *testing.T) {
+	for want, restart := range map[string][]string{"up\ndown\n": {"/bin/sh", "-c", "echo up >>trace"}, "down\n": nil} {
+		t.Chdir(t.TempDir())
+		server, err := spawn([]string{"/bin/sh", "-c", "kill -9 $$"})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		i := Init{Server: restart, Down: []string{"/bin/sh", "-c", "echo down >>trace"}, Log: io.Discard, stoppingFile: "stopping"}
+		err = errors.Join(err, i.Adopt(ctx, func() int {
+			if trace, _ := os.ReadFile("trace"); len(trace) > 0 {
+				cancel()
+			}
+			return server
+		}))
+		if got, _ := os.ReadFile("trace"); err != nil || string(got) != want {
+			t.Errorf("trace %q, error %v", got, err)
+		}
+	}
+}

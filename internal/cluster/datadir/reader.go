@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/proa-project/proa/internal/cluster/container"
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/advice"
@@ -21,7 +22,7 @@ func Reader(dataDir string) advice.Reader {
 // needsSudo judges by the trusted users if this process is root's, because a server does not know who reads its messages.
 func needsSudo(dataDir string) bool {
 	if os.Geteuid() == 0 {
-		return !rootless.Inside() && slices.ContainsFunc(trust.Current(), func(uid int) bool { return uid > 0 })
+		return !rootless.Inside() && os.Getenv(container.Env) == "" && slices.ContainsFunc(trust.Current(), func(uid int) bool { return uid > 0 })
 	}
 	l, err := layout.For(dataDir)
 	return err == nil && NeedsRoot(l)

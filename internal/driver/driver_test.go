@@ -1,0 +1,153 @@
+package driver
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/proa-project/proa/internal/cluster/inventory"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+)
+
+const header = "apiVersion: proa.dev/v1alpha1\r\nkind: Cluster\r\n"
+
+// newHome gives the test an empty home and working directory, without a daemon's CLI.
+func newHome(t *testing.T) string {
+	dir := t.TempDir()
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData", "PATH"} {
+		t.Setenv(name, dir)
+	}
+	t.Setenv("KUBECONFIG", filepath.Join(dir, "kubeconfig"))
+	t.Setenv(Env, "")
+	t.Setenv("PROA_CLUSTER", "")
+	t.Chdir(dir)
+	return dir
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestParseLineTakesOnlyTheSelection(t *testing.T) {
+	newHome(t)
+	for args, want := range map[string]string{
+		"--name a images import --name b x": "map[name:a] [image import --name b x] [x]",
+		"stop --purge --cluster=a":          "map[cluster:a] [down --purge] []",
+		"restore --node n --volumes f":      "map[] [restore --node n --volumes f] [f]",
+		"backup -- --name":                  "map[] [backup -- --name] [--name]",
+		"image rm load":                     "map[] [image rm load] [rm load]",
+		"kubectl --name a --cluster b get":  "map[name:a] [kubectl --cluster b get] [get]",
+		"kubectl expose --name a":           "map[] [kubectl expose --name a] [expose]",
+	} {
+		line := parseLine(strings.Fields(args))
+		if got := fmt.Sprint(line.selection, line.words(), line.values("")); got != want {
+			t.Errorf("%s: got %s, want %s", args, got, want)
+		}
+	}
+}
+
+func TestCommandsGoWhereTheirClusterIs(t *testing.T) {
+	newHome(t)
+	write(t, statePath("boxed.json"), `{"driver": "podman", "address": "x"}`)
+	write(t, statePath("both.json"), `{"driver": "docker", "address": "x"}`)
+	write(t, "proa.yaml", header+"name: team\r\ndriver: docker\r\n")
+	if _, err := (&cluster{name: "boxed"}).addContext(t.Context(), os.Getenv("KUBECONFIG"), kubeconfig.Access{DataDir: mark("boxed")}); err != nil {
+		t.Fatal(err)
+	}
+	c := Client{Err: io.Discard, HostClusters: func() []inventory.Cluster { return []inventory.Cluster{{Name: "default"}, {Name: "both"}} }}
+	for args, want := range map[string]string{
+		"why":                                  "boxed in podman",
+		"down":                                 "for the host",
+		"down --purge":                         "add --name boxed, or --name default",
+		"down --purge --name=":                 "for the host",
+		"down --purge --name both":             "two clusters",
+		"down --name ../boxed --driver docker": "not a valid cluster name",
+		"status --data-dir /var/lib/proa.d/boxed": "for the host",
+		"up --name boxed --driver docker":         "boxed in podman",
+		"up --name new":                           "for the host",
+		"up -f -":                                 "for the host",
+		"up -f proa.yaml":                         "team in docker",
+		"up -f proa.yaml --name mine":             "mine in docker",
+		"up -f proa.yaml --driver host":           "for the host",
+		"up --driver docker":                      "already exists on this host",
+		"up --driver docker --data-dir /srv":      "select it with --name",
+		"up --name new --driver rkt":              "must be docker, podman or host",
+	} {
+		line := parseLine(strings.Fields(args))
+		found, err := c.selectCluster(&line)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(found.name, " in ", found.Daemon)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", args, got, want)
+		}
+	}
+}
+
+func TestSettingsGetTheContainersPaths(t *testing.T) {
+	dir := newHome(t)
+	write(t, "p/proa.yaml", "\ufeff"+header+"config: k.yaml\r\nnodes: [{mounts: ['./data:/data:ro']}]\r\naudit-policy-file: missing\r\n")
+	write(t, "p/k.yaml", "staticPodPath: ../pods\nresolvConf: /etc/resolv.conf\n")
+	write(t, "pods/a.yaml", "")
+	write(t, "audit.yaml", "")
+	line := parseLine(strings.Fields("up -f p/proa.yaml --audit-policy-file audit.yaml --max-pods=0 --registry"))
+	if err := (Client{}).readRequest(&line); err != nil {
+		t.Fatal(err)
+	}
+	p := filePlan{cluster: &cluster{name: "a"}, isShared: func(string) error { return nil }}
+	flags, _, text, err := line.request.translate(p.place)
+	got := fmt.Sprint(commandLine{args: flags}.words(), string(text), err)
+	for _, want := range []string{
+		"[--max-pods=0 --registry=true --audit-policy-file=" + p.copiedTo(dir) + "/audit.yaml]", "config: " + p.copiedTo(dir) + "/p/k.yaml", mountedAt(dir) + "/p/data:/data:ro",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("want %s in %s", want, got)
+		}
+	}
+	if files := withReferences(nil, filepath.Join(dir, "p", "k.yaml")); len(files) != 2 || files[1] != filepath.Join(dir, "pods") {
+		t.Errorf("copied: %v", files)
+	}
+}
+
+func TestMountPoints(t *testing.T) {
+	paths := map[string]string{"/Users/a b": "/host/Users/a b"}
+	if runtime.GOOS == "windows" {
+		paths = map[string]string{`C:\Users\a b`: "/host/C/Users/a b", `\\server\share\a`: "/host/server/share/a"}
+	}
+	for local, want := range paths {
+		if got := mountedAt(local); got != want {
+			t.Errorf("%s: got %s, want %s", local, got, want)
+		}
+	}
+}
+
+func TestOutputIsTranslatedAcrossWrites(t *testing.T) {
+	var out strings.Builder
+	w := (&session{cluster: &cluster{name: "a"}}).translated(&out, "export ")
+	for _, b := range []byte("export X=1\nproa up --data-dir /var/lib/proa.d/a\nrest") {
+		_, _ = w.Write([]byte{b})
+	}
+	if err := w.flush(); err != nil || out.String() != "proa up --name a\nrest" {
+		t.Errorf("got %q, %v", &out, err)
+	}
+}
+
+func TestForwarderLock(t *testing.T) {
+	newHome(t)
+	unlock, err := lock(t.Context(), statePath("a"+forwarderLock), 0)
+	if err != nil || !isForwarded("a") {
+		t.Fatal("not locked:", err)
+	}
+	if unlock(); isForwarded("a") {
+		t.Error("still locked")
+	}
+}

@@ -1,0 +1,134 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/proa-project/proa/internal/driver/link"
+)
+
+const (
+	reconnectDelay = 2 * time.Second
+	// maxFailures ends the forwarder of an unreachable daemon. The next command starts another one.
+	maxFailures = 150
+)
+
+// startForwarder starts the background process that listens at the cluster's ports. A second one exits.
+func (c *cluster) startForwarder() error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	log, err := os.OpenFile(c.file(logFile), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(self, forwarderCommand, "--name", c.name, "--driver", string(c.Daemon))
+	cmd.Args[0] = "proa" // the binary may be called kubectl or kind
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = statePath(""), log, log, detached()
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start the port forwarder: %w", err)
+	}
+	return cmd.Process.Release()
+}
+
+func (s *session) awaitPorts(ctx context.Context) error {
+	err := s.Call(ctx, link.OpAwaitPorts, nil, nil)
+	if err != nil && !isForwarded(s.cluster.name) {
+		err = fmt.Errorf("%w; its log is %s", err, s.cluster.file(logFile))
+	}
+	return err
+}
+
+// forward is that process. It reconnects as long as the container runs. An ephemeral cluster ends with the connection,
+// which ends with the cluster's owner.
+func (c *cluster) forward(ctx context.Context, _ commandLine) error {
+	unlock, err := lock(ctx, c.file(forwarderLock), time.Second) // isForwarded holds it for a moment
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if c.Owner != 0 {
+		return c.forwardEphemeral(ctx)
+	}
+	for failures := 0; failures < maxFailures && ctx.Err() == nil; failures++ {
+		began := time.Now()
+		fmt.Fprintln(c.Err, c.publish(ctx))
+		if time.Since(began) > time.Minute {
+			failures = 0
+		}
+		if c.record, err = loadRecord(c.name); err != nil || c.Address == "" {
+			return err
+		}
+		if c.find(ctx) == nil && !c.container.State.Running {
+			return nil
+		}
+		time.Sleep(min(time.Duration(failures)*reconnectDelay/20, reconnectDelay)) // a stopping container still counts as running
+	}
+	return nil
+}
+
+func (c *cluster) forwardEphemeral(ctx context.Context) error {
+	owned, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func(owner int) {
+		awaitExit(owner)
+		cancel()
+	}(c.Owner)
+	failed := c.publish(owned)
+	ctx = context.WithoutCancel(ctx)
+	_, _ = c.Daemon.Run(ctx, "stop", c.Container) // the gateway may have been faster
+	latest, err := loadRecord(c.name)
+	if err != nil || latest.Container != c.Container {
+		return err
+	}
+	c.record = latest
+	return errors.Join(failed, c.forget(ctx))
+}
+
+func (c *cluster) publish(ctx context.Context) error {
+	s, err := c.connectRunning(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	defer context.AfterFunc(ctx, s.kill)()
+	return s.Call(ctx, link.OpPublish, link.OwnNetwork(), nil)
+}
+
+// startRelay implements link.OpStartRelay. The container exits when the gateway disconnects from it.
+func (c *cluster) startRelay(ctx context.Context, _ []byte, _ ssh.Channel) (any, error) {
+	image, err := c.Daemon.Run(ctx, "container", "inspect", "--format", "{{.Image}}", c.Container)
+	if err == nil {
+		_, err = c.Daemon.Run(ctx, append(c.gatewayFlags(), "--detach", "--rm", "--name="+c.containerName()+".relay-"+randomSuffix(),
+			"--network=host", "--cap-drop=ALL", "--cap-add=NET_BIND_SERVICE", "--volume="+clustersVolume, image, "relay")...)
+	}
+	return nil, err
+}
+
+// expose makes a TCP port of the client's localhost appear on the container's, for the webhooks of package proatest.
+// It prints a line when that works, and exits at the end of its input.
+func (c *cluster) expose(ctx context.Context, line commandLine) error {
+	port, err := strconv.ParseUint(line.last(""), 10, 16)
+	if err != nil {
+		return err
+	}
+	return c.within(ctx, line, func(s *session) error {
+		at := link.Endpoint{Port: uint16(port)}
+		if _, _, err := s.Forward(at, at); err != nil {
+			return err
+		}
+		fmt.Fprintln(c.Out, "listening")
+		_, err := io.Copy(io.Discard, c.In)
+		return err
+	})
+}

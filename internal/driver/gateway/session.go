@@ -1,0 +1,133 @@
+package gateway
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/proa-project/proa/internal/driver/link"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// session serves a client until it disconnects. Relative paths are in a directory that is deleted then.
+func (c cluster) session(ctx context.Context) error {
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // the cleanup must run after a disconnection
+	if err := awaitPrepared(ctx); err != nil {
+		return err
+	}
+	scratch, err := os.MkdirTemp("", "session-")
+	if err := errors.Join(err, os.Chdir(scratch)); err != nil {
+		return err
+	}
+	conn, err := link.Accept(os.Stdin, os.Stdout)
+	if err != nil {
+		return errors.Join(err, os.Remove(scratch))
+	}
+	var linger atomic.Bool
+	handlers := link.FileHandlers()
+	handlers[link.OpListen] = conn.Listener()
+	handlers[link.OpRun] = link.Handle(func(ctx context.Context, command link.Command, data ssh.Channel) (any, error) {
+		linger.CompareAndSwap(false, command.Linger)
+		return c.run(ctx, command, data)
+	})
+	handlers[link.OpPublish] = link.Handle(func(ctx context.Context, client link.Network, _ ssh.Channel) (any, error) {
+		return nil, c.publish(ctx, conn, client)
+	})
+	handlers[link.OpAwaitPorts] = func(ctx context.Context, _ []byte, _ ssh.Channel) (any, error) { return nil, c.awaitPorts(ctx) }
+	handlers[link.OpPublishOne] = link.Handle(func(_ context.Context, m link.Mapping, _ ssh.Channel) (any, error) {
+		port, _, err := conn.Forward(link.Endpoint{Port: m.Client}, link.Endpoint{Port: m.Container})
+		return port, err
+	})
+	conn.Serve(handlers)
+	if err = os.RemoveAll(scratch); linger.Load() {
+		<-ctx.Done()
+	}
+	return err
+}
+
+// run runs a command and returns its exit code. Cancelling ctx interrupts it, as Ctrl-C does.
+func (c cluster) run(ctx context.Context, command link.Command, data ssh.Channel) (code int, err error) {
+	if command.Template != "" && command.Template != c.name {
+		release, err := borrowControl(command.Template)
+		if err != nil {
+			return 0, err
+		}
+		defer release()
+	}
+	const zoneFile = link.RunDir + "/zone"
+	if err := atomicfile.Write(zoneFile, fixedZone(command.UTCOffset), 0o644); err != nil {
+		return 0, err
+	}
+	cmd := exec.CommandContext(ctx, proa, command.Args...)
+	cmd.Args[0], cmd.Env = "proa", slices.Concat(os.Environ(), command.Env, []string{"TZ=" + zoneFile})
+	cmd.Stdout, cmd.Stderr = data, data.Stderr()
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, patience
+	if command.Terminal {
+		terminal, drain, err := openTerminal(data, command.Columns)
+		if err != nil {
+			return 0, err
+		}
+		defer drain()
+		cmd.Stdout = terminal
+	}
+	stdin, err := cmd.StdinPipe() // with cmd.Stdin, Run would wait for input that the command does not read
+	if err != nil {
+		return 0, err
+	}
+	go func() {
+		defer stdin.Close()
+		_, _ = io.Copy(stdin, data)
+	}()
+	if err = cmd.Run(); cmd.ProcessState != nil && cmd.ProcessState.Exited() {
+		return cmd.ProcessState.ExitCode(), nil
+	}
+	return 0, err
+}
+
+// fixedZone returns a time zone file (RFC 8536) with one offset. The image has no zone database.
+func fixedZone(offset int) []byte {
+	const name = "local\x00"
+	file := append([]byte("TZif"), make([]byte, 32)...) // version 1, without transitions or leap seconds
+	for _, n := range []int{1, len(name), offset} {
+		file = binary.BigEndian.AppendUint32(file, uint32(n))
+	}
+	return append(file, "\x00\x00"+name...)
+}
+
+// openTerminal returns a pseudoterminal whose output is copied to w unchanged. drain closes it.
+func openTerminal(w io.Writer, columns int) (terminal *os.File, drain func(), err error) {
+	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	fd := int(master.Fd())
+	number, err := unix.IoctlGetUint32(fd, unix.TIOCGPTN)
+	_, rawErr := term.MakeRaw(fd)
+	err = errors.Join(err, rawErr, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0), unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Col: uint16(columns)}))
+	if err == nil {
+		terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_WRONLY|unix.O_NOCTTY, 0)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, master.Close())
+	}
+	copied := make(chan struct{})
+	go func() {
+		defer close(copied)
+		defer master.Close()
+		_, _ = io.Copy(w, master) // ends with EIO once the terminal is closed
+	}()
+	return terminal, func() { terminal.Close(); <-copied }, nil
+}
+
+func stopContainer() { _ = unix.Kill(1, unix.SIGTERM) }

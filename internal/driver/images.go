@@ -1,0 +1,103 @@
+package driver
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/distribution/reference"
+
+	"github.com/proa-project/proa/internal/driver/link"
+	"github.com/proa-project/proa/internal/kube/dockerconfig"
+	"github.com/proa-project/proa/internal/runtime/engine"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// loadImages turns each operand of `image load` into an `image import`, because the container has no engine.
+func (c *cluster) loadImages(ctx context.Context, line commandLine) error {
+	sources, only := line.values(""), line.last("engine")
+	engines := map[string][]engine.Engine{"": {{Binary: "docker"}, {Binary: "podman"}}, "docker": {{Binary: only}}, "podman": {{Binary: only}}}[only]
+	if len(sources) == 0 || engines == nil || len(sources) > 1 && line.last("name") != "" {
+		line.operands = unused
+		return c.pass(ctx, line) // it reports the mistake
+	}
+	line = line.without("", "engine")
+	line.path = "image import"
+	return c.within(ctx, line, func(s *session) (err error) {
+		for i := 0; err == nil && i < len(sources); i++ {
+			if only == "" && engine.IsArchive(sources[i]) {
+				err = s.pass(ctx, line.with(operand(sources[i])))
+			} else {
+				err = s.loadImage(ctx, line, engines, sources[i])
+			}
+		}
+		return err
+	})
+}
+
+func (s *session) loadImage(ctx context.Context, line commandLine, engines []engine.Engine, name string) error {
+	found, err := engine.Find(ctx, engines, name)
+	if err == nil && line.last("name") == "" {
+		line, err = line.with(option("name", name)), found.CheckName(name)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.cluster.Err, "Loading %s from %s\n", printable.Line(name), found.Binary)
+	archive, err := found.Save(ctx)
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	s.cluster.In = archive
+	return s.pass(ctx, line.with(operand("-")))
+}
+
+func (c *cluster) pullImage(ctx context.Context, line commandLine) error {
+	return c.within(ctx, line, func(s *session) error {
+		return s.pass(ctx, line, s.lendLogins(ctx, line.values(""))...)
+	})
+}
+
+// lendLogins gives this session the credentials of `docker login` for the registries of some images, and returns the
+// environment that selects them. A failure is only a warning, because the images may be public.
+func (s *session) lendLogins(ctx context.Context, images []string) (env []string) {
+	logins, err := loginsFor(ctx, images)
+	if len(logins) > 0 {
+		text, _ := json.Marshal(map[string]any{"auths": logins}) // strings always encode
+		env, err = []string{"DOCKER_CONFIG=logins"}, errors.Join(err, s.putText(ctx, "logins/config.json", text))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.cluster.warn("cannot read the credentials of docker login: %v", err)
+	}
+	return env
+}
+
+func loginsFor(ctx context.Context, images []string) (logins map[string]dockerconfig.Entry, err error) {
+	if len(images) == 0 {
+		return nil, nil
+	}
+	home, _ := os.UserHomeDir() // the state directory has needed it too
+	file, err := dockerconfig.Read(filepath.Join(cmp.Or(os.Getenv("DOCKER_CONFIG"), filepath.Join(home, ".docker")), "config.json"))
+	logins = map[string]dockerconfig.Entry{}
+	for _, image := range images {
+		if named, invalid := reference.ParseNormalizedNamed(image); invalid == nil {
+			entry, failed := file.Login(ctx, reference.Domain(named), func(*exec.Cmd) {})
+			if err = errors.Join(err, failed); entry != (dockerconfig.Entry{}) {
+				logins[reference.Domain(named)] = entry
+			}
+		}
+	}
+	return logins, err
+}
+
+func (s *session) putText(ctx context.Context, path string, text []byte) error {
+	return s.Put(ctx, link.File{Path: path, Size: int64(len(text))}, bytes.NewReader(text))
+}

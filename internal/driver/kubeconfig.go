@@ -1,0 +1,168 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/driver/link"
+	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// mark returns a cluster's data directory in the syntax of `docker cp`. It identifies the cluster in kubeconfigs.
+func mark(name string) string { return "proa-" + name + ":" + link.DataDir(name) }
+
+// usersContexts returns the contexts that the user's kubectl has.
+func usersContexts() []kubeconfig.Entry {
+	return kubeconfig.Entries(clientcmd.NewDefaultClientConfigLoadingRules().Precedence)
+}
+
+func contextOf(contexts []kubeconfig.Entry, name string) (found kubeconfig.Entry) {
+	if i := slices.IndexFunc(contexts, func(e kubeconfig.Entry) bool { return e.DataDir == mark(name) }); i >= 0 {
+		found = contexts[i]
+	}
+	return found
+}
+
+// innerKubeconfig returns the file in the container that the server keeps current for the client.
+func (c *cluster) innerKubeconfig() string { return link.StateDir(c.name) + "/client.kubeconfig" }
+
+// fetchAccess copies the cluster's credentials to the client's own kubeconfig, and renews them in the user's files.
+func (s *session) fetchAccess(ctx context.Context) (access kubeconfig.Access, err error) {
+	c := s.cluster
+	received := c.file("." + randomSuffix())
+	defer os.Remove(received)
+	if err := s.Download(ctx, c.innerKubeconfig(), received); err != nil {
+		return access, err
+	}
+	if access, err = kubeconfig.Read(received, mark(c.name)); err != nil {
+		return access, err
+	}
+	_, _ = fmt.Sscanf(access.Server, "https://127.0.0.1:%d", &c.APIPort) // unknown if another client has started the cluster
+	for _, path := range c.Kubeconfigs {
+		if err := kubeconfig.Renew(ctx, path, access); err != nil {
+			c.warn("%v", err)
+		}
+	}
+	_, err = c.addContext(ctx, c.file(kubeconfigFile), access)
+	return access, err
+}
+
+func (c *cluster) addContext(ctx context.Context, path string, access kubeconfig.Access) (string, error) {
+	name := c.containerName()
+	if c.name == settings.DefaultClusterName {
+		name = "proa"
+	}
+	return kubeconfig.Add(ctx, path, access, []string{name, name + "-container"}, kubeconfig.Owner{UID: os.Geteuid(), GID: os.Getegid()})
+}
+
+// shareKubeconfig adds the cluster to a file, which by default is the one that kubectl uses. For "-", it prints one.
+func (s *session) shareKubeconfig(ctx context.Context, path string) error {
+	c := s.cluster
+	access, err := s.fetchAccess(ctx)
+	if err != nil {
+		return err
+	}
+	if path == "-" {
+		text, err := os.ReadFile(c.file(kubeconfigFile))
+		_, writeErr := c.Out.Write(text)
+		return errors.Join(err, writeErr, c.save(ctx))
+	}
+	named := path != ""
+	if !named {
+		if path, err = filepath.Abs(clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()); err != nil {
+			return err
+		}
+	}
+	c.Kubeconfigs = union(c.Kubeconfigs, path)
+	if err := c.save(ctx); err != nil {
+		return err
+	}
+	switch name, err := c.addContext(ctx, path, access); {
+	case err != nil && named:
+		return err
+	case err != nil:
+		fmt.Fprintln(c.Err, "The cluster is not in your kubeconfig:", printable.Line(err.Error()))
+		fmt.Fprintln(c.Out, exportLine("KUBECONFIG", c.file(kubeconfigFile)))
+	case named:
+		fmt.Fprintln(c.Out, exportLine("KUBECONFIG", path))
+	default:
+		fmt.Fprintf(c.Out, "kubectl now uses it: context %q in %s\n", name, path)
+	}
+	return nil
+}
+
+func (c *cluster) removeContexts(ctx context.Context) {
+	for _, path := range c.Kubeconfigs {
+		if name, err := kubeconfig.Remove(ctx, path, mark(c.name)); err != nil {
+			c.warn("the cluster is still in a kubeconfig file: %v", err)
+		} else if name != "" {
+			fmt.Fprintf(c.Out, "context %q is removed from %s\n", name, path)
+		}
+	}
+}
+
+// keys fetches the credentials that a rotation has renewed.
+func (c *cluster) keys(ctx context.Context, line commandLine) error {
+	return c.within(ctx, line, func(s *session) error {
+		err := s.pass(ctx, line)
+		if err == nil && c.Address != "" {
+			_, err = s.fetchAccess(ctx)
+		}
+		return err
+	})
+}
+
+// printKubeconfig uses the forwarded port by default, because only the daemon's host can reach the container.
+func (c *cluster) printKubeconfig(ctx context.Context, line commandLine) error {
+	return c.pass(ctx, line.with(option("server", "127.0.0.1")))
+}
+
+// kubectl runs on the client, where the user's files, editor, plugins and terminal are.
+func (c *cluster) kubectl(ctx context.Context, line commandLine) error {
+	args := line.words()[1:]
+	own := contextOf(usersContexts(), c.name)
+	elsewhere := c.implicit && os.Getenv("KUBECONFIG") != "" && !own.Current
+	if !elsewhere && !c.NeedsNoCluster(args) {
+		if c.notice != "" && !own.Current {
+			fmt.Fprintln(c.Err, printable.Line(c.notice))
+		}
+		if err := c.reach(ctx, line); err != nil {
+			return err
+		}
+		switch {
+		case own.Context == "":
+			if err := os.Setenv("KUBECONFIG", c.file(kubeconfigFile)); err != nil {
+				return err
+			}
+		case !own.Current:
+			args = append([]string{"--context=" + own.Context}, args...)
+		}
+	}
+	return exitCode(c.Kubectl(args))
+}
+
+// reach returns nil once the API server's port is forwarded.
+func (c *cluster) reach(ctx context.Context, line commandLine) error {
+	configured := fspath.Exists(c.file(kubeconfigFile))
+	if configured && isForwarded(c.name) {
+		return nil
+	}
+	switch err := c.find(ctx); {
+	case err != nil:
+		return err
+	case !c.exists():
+		return c.errMissing()
+	case !c.container.State.Running || !configured:
+		return fmt.Errorf("the cluster %q is not running: start it with %s", c.name, c.advice("up"))
+	}
+	return c.within(ctx, line, func(*session) error { return nil })
+}

@@ -1,0 +1,148 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// Put creates a file on the peer.
+func (c *Conn) Put(ctx context.Context, f File, content io.Reader) error {
+	s, err := c.Start(OpPut, f)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { s.Close() })()
+	if !f.Mode.IsDir() {
+		if _, err := io.Copy(s, content); err != nil && !errors.Is(err, io.EOF) { // EOF: the peer has failed
+			s.Close()
+			return err
+		}
+	}
+	_ = s.CloseWrite() // Wait reports why it has failed
+	return s.Wait(nil)
+}
+
+// Upload makes a path of the peer a copy of a local file, pipe or directory. It follows links.
+func (c *Conn) Upload(ctx context.Context, local, remote string) error {
+	r := Removal{Path: remote}
+	if err := c.upload(ctx, local, remote, &r.Keep); err != nil {
+		return err
+	}
+	return c.Call(ctx, OpRemove, r, nil)
+}
+
+// maxUploaded bounds the files of a tree, which may have cycles.
+const maxUploaded = 1000
+
+func (c *Conn) upload(ctx context.Context, local, remote string, written *[]string) error {
+	if *written = append(*written, remote); len(*written) > maxUploaded {
+		return fmt.Errorf("%s: at most %d files of a directory can be copied to the container", local, maxUploaded)
+	}
+	f, err := os.Open(local)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	size := int64(-1)
+	if info.Mode().IsRegular() {
+		size = info.Size()
+	}
+	if err := c.Put(ctx, File{remote, info.Mode(), size, info.ModTime()}, f); err != nil || !info.IsDir() {
+		return err
+	}
+	names, err := f.Readdirnames(0)
+	for i := 0; err == nil && i < len(names); i++ {
+		err = c.upload(ctx, filepath.Join(local, names[i]), path.Join(remote, names[i]), written)
+	}
+	return err
+}
+
+// Download replaces a local file with a private copy of the peer's, unless the transfer fails.
+func (c *Conn) Download(ctx context.Context, remote, local string) error {
+	s, err := c.Start(OpGet, remote)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, func() { s.Close() })()
+	return replace(local, func(f *os.File) error {
+		if _, err := io.Copy(f, s); err != nil {
+			return err
+		}
+		return errors.Join(s.Wait(nil), f.Sync())
+	})
+}
+
+// replace fills a temporary file, and renames it to path.
+func replace(path string, fill func(*os.File) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) // fails after the rename
+	if err := cmp.Or(fill(f), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}
+
+// FileHandlers returns the handlers that give the peer access to this side's files.
+func FileHandlers() map[Op]Handler {
+	return map[Op]Handler{OpPut: Handle(put), OpGet: Handle(get), OpExists: Handle(exists), OpRemove: Handle(remove)}
+}
+
+func put(_ context.Context, file File, data ssh.Channel) (any, error) {
+	if file.Mode.IsDir() {
+		return nil, os.MkdirAll(file.Path, 0o700)
+	}
+	if err := os.MkdirAll(filepath.Dir(file.Path), 0o700); err != nil {
+		return nil, err
+	}
+	return nil, replace(file.Path, func(f *os.File) error {
+		n, err := io.Copy(f, data)
+		if err == nil && file.Size >= 0 && n != file.Size {
+			err = fmt.Errorf("%s: received %d of %d bytes", file.Path, n, file.Size)
+		}
+		return errors.Join(err, f.Chmod(file.Mode&0o100|0o600), os.Chtimes(f.Name(), file.Modified, file.Modified))
+	})
+}
+
+func get(_ context.Context, path string, data ssh.Channel) (any, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.Copy(data, f)
+}
+
+func exists(_ context.Context, path string, _ ssh.Channel) (any, error) {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func remove(_ context.Context, r Removal, _ ssh.Channel) (any, error) {
+	return nil, filepath.WalkDir(r.Path, func(path string, _ fs.DirEntry, _ error) error {
+		if slices.Contains(r.Keep, filepath.ToSlash(path)) {
+			return nil
+		}
+		return os.RemoveAll(path)
+	})
+}

@@ -1,0 +1,99 @@
+package link
+
+import (
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/proa-project/proa/internal/config/settings"
+)
+
+// Op names an operation.
+type Op string
+
+// The operations, with their parameters and results.
+const (
+	OpRun    Op = "run"    // Command → exit code; the data are the standard streams
+	OpPut    Op = "put"    // File; the data are its content
+	OpGet    Op = "get"    // path; the data are its content
+	OpExists Op = "exists" // path → bool
+	OpRemove Op = "remove" // Removal
+	// OpPublish makes the gateway forward the cluster's ports from the caller's Network, until the caller disconnects.
+	OpPublish Op = "publish"
+	// OpAwaitPorts waits until that has happened, and fails if a port other than a LoadBalancer's is not available.
+	OpAwaitPorts Op = "await-ports"
+	OpPublishOne Op = "publish-one" // Mapping → the caller's port, until the caller disconnects
+	OpStartRelay Op = "start-relay" // makes the client start a container in the daemon's network
+	OpNetwork    Op = "network"     // → Network
+	OpListen     Op = "listen"      // see Conn.Forward
+	opDial       Op = "dial"
+)
+
+// Command is a proa command to run in the container.
+type Command struct {
+	Args, Env []string
+	Terminal  bool // standard output is a terminal
+	Columns   int
+	// UTCOffset is the client's time zone, in seconds.
+	UTCOffset int
+	// Template names a cluster in another container whose control socket the command needs.
+	Template string
+	// Linger keeps the command's parent alive after the client has disconnected, because an ephemeral cluster ends with it.
+	Linger bool
+}
+
+// File describes a file or directory to create, along with its parents.
+type File struct {
+	Path     string
+	Mode     fs.FileMode
+	Size     int64 // -1 if unknown
+	Modified time.Time
+}
+
+// Removal names a tree to delete, except for some of its paths.
+type Removal struct {
+	Path string
+	Keep []string
+}
+
+// Mapping pairs TCP ports on localhost. A Client of 0 means any free port.
+type Mapping struct{ Client, Container uint16 }
+
+// Network identifies a network namespace. It is empty on other systems than Linux.
+type Network struct{ Kernel, Namespace string }
+
+// OwnNetwork returns this process's Network.
+func OwnNetwork() Network {
+	kernel, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	namespace, _ := os.Readlink("/proc/self/ns/net")
+	return Network{string(kernel), namespace}
+}
+
+// Paths in the container. The first three are volumes that all clusters of a daemon share, as those of a host do.
+const (
+	DefaultData = "/var/lib/proa"
+	NamedData   = DefaultData + ".d"
+	ImageCache  = DefaultData + "-images"
+	// RunDir is a tmpfs for the gateway.
+	RunDir = "/run/proa-gateway"
+	// Gateway is a hard link to proa. It has its own name because the registry denies connections from "proa", which
+	// makes them for pods.
+	Gateway = "/usr/bin/proa-gateway"
+)
+
+// Environment variables of the container.
+const (
+	NameEnv      = "PROA_CLUSTER"
+	EphemeralEnv = "PROA_EPHEMERAL"
+)
+
+// DataDir returns a cluster's data directory.
+func DataDir(name string) string {
+	if name == settings.DefaultClusterName {
+		return DefaultData
+	}
+	return NamedData + "/" + name
+}
+
+// StateDir returns the directory with the gateway's sockets and the copies of the client's files.
+func StateDir(name string) string { return NamedData + "/.driver/" + name }

@@ -1,0 +1,14 @@
+package link
+
+import (
+	"net"
+	"os"
+
+	"github.com/proa-project/proa/internal/runtime/registry/loopback"
+)
+
+// isOwn reports whether a local client is root or this process's user.
+func isOwn(client net.Conn) bool {
+	uid, err := loopback.PeerUID(client)
+	return err == nil && (uid == 0 || uid == os.Geteuid())
+}

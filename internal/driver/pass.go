@@ -1,0 +1,178 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/proa-project/proa/internal/driver/link"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// within calls f with a session for the command's cluster.
+func (c *cluster) within(ctx context.Context, line commandLine, f func(*session) error) error {
+	if err := c.find(ctx); err != nil {
+		return err
+	}
+	if !c.exists() && !line.creates {
+		return c.errMissing()
+	}
+	s, err := c.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	// The container outlives a restart of this host if its daemon is remote.
+	if c.container.State.Running && c.Address != "" && !isForwarded(c.name) {
+		if err := errors.Join(c.startForwarder(), s.awaitPorts(ctx)); err != nil {
+			c.warn("%v", err)
+		}
+	}
+	return f(s)
+}
+
+// pass runs a command in the container.
+func (c *cluster) pass(ctx context.Context, line commandLine) error {
+	return c.within(ctx, line, func(s *session) error { return s.pass(ctx, line) })
+}
+
+// command returns a command that selects the cluster, whether or not it exists.
+func (c *cluster) command(words ...string) link.Command {
+	return link.Command{Args: append([]string{"--data-dir=" + link.DataDir(c.name)}, words...)}
+}
+
+// pass runs a command with copies of the local files that it names, and copies those that it has written back.
+func (s *session) pass(ctx context.Context, line commandLine, env ...string) error {
+	var std streams
+	written := map[string]string{}
+	line.args = slices.Clone(line.args)
+	for i, a := range line.args {
+		switch use := line.useOf(a); {
+		case use == unused:
+		case a.value == "-" && use == input:
+			std.in = s.cluster.In
+		case a.value == "-" && (line.path == "image cache save" || line.path == "support-bundle"):
+			if f, ok := s.cluster.Out.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) { // the command rejects a terminal
+				std.out = s.cluster.Out
+			}
+		default:
+			remote, err := s.provide(ctx, a.value, use)
+			if err != nil {
+				return err
+			}
+			if line.args[i] = operand(remote); a.flag != "" {
+				line.args[i] = option(a.flag, remote)
+			}
+			if use == output {
+				written[remote] = a.value
+			}
+		}
+	}
+	command := s.cluster.command(line.words()...)
+	command.Env = env
+	if len(written) == 0 {
+		return s.run(ctx, command, std)
+	}
+	return s.runAndDownload(ctx, command, written)
+}
+
+// runAndDownload withholds the command's report until its files have arrived.
+func (s *session) runAndDownload(ctx context.Context, command link.Command, files map[string]string) error {
+	var report strings.Builder
+	if err := s.run(ctx, command, streams{out: s.translated(&report)}); err != nil {
+		return err
+	}
+	for remote, local := range files {
+		if target, err := filepath.EvalSymlinks(local); err == nil {
+			local = target
+		}
+		if err := s.Download(ctx, remote, local); err != nil {
+			return fmt.Errorf("%s was not written: %w", local, err)
+		}
+	}
+	_, err := fmt.Fprint(s.cluster.Out, report.String())
+	return err
+}
+
+func (l commandLine) useOf(a argument) use {
+	switch {
+	case a.value == "":
+	case a.flag == "kubeconfig":
+		return input
+	case a.flag == "export":
+		return output
+	case l.path == "restore" && !fspath.Exists(a.value) && filepath.Base(a.value) == a.value: // a snapshot
+	case a.flag == "":
+		return l.operands
+	}
+	return unused
+}
+
+// provide returns the path of a local file's copy for this session. An output that exists is copied too, because a
+// command may refuse to replace it.
+func (s *session) provide(ctx context.Context, local string, use use) (remote string, err error) {
+	remote = "./" + randomSuffix() + "-" + filepath.Base(local)
+	s.names = append(s.names, remote, local)
+	if use == output {
+		switch info, err := os.Stat(local); {
+		case errors.Is(err, fs.ErrNotExist):
+			_, err = os.Stat(filepath.Dir(local))
+			return remote, err
+		case err == nil && !info.Mode().IsRegular():
+			return "", fmt.Errorf("%s is not a regular file", local)
+		}
+	}
+	return remote, s.Upload(ctx, local, remote)
+}
+
+func (c *cluster) supportBundle(ctx context.Context, line commandLine) error {
+	if len(line.values("")) == 0 {
+		line = line.with(operand(time.Now().Format("proa-support-20060102-150405.tar.gz")))
+	}
+	return c.pass(ctx, line)
+}
+
+// restore records the cluster, which may be new.
+func (c *cluster) restore(ctx context.Context, line commandLine) error {
+	release, err := c.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return c.within(ctx, line, func(s *session) error {
+		if err := s.pass(ctx, line); err != nil || !s.holdsCluster(ctx) {
+			return err
+		}
+		return c.save(ctx)
+	})
+}
+
+// holdsCluster reports whether the cluster has been created, or that is unknown.
+func (s *session) holdsCluster(ctx context.Context) (exists bool) {
+	return s.Call(ctx, link.OpExists, link.DataDir(s.cluster.name)+"/cluster.json", &exists) != nil || exists
+}
+
+// restart first refreshes the copies of the files that settings name.
+func (c *cluster) restart(ctx context.Context, line commandLine) error {
+	return c.within(ctx, line, func(s *session) error {
+		if err := s.copyFiles(ctx); err != nil {
+			return err
+		}
+		if err := s.pass(ctx, line); err != nil {
+			return err
+		}
+		return s.awaitPorts(ctx)
+	})
+}
+
+func (c *cluster) unsupported(_ context.Context, line commandLine) error {
+	return fmt.Errorf("`proa %s` needs a cluster on a Linux host. A cluster in a container is started with `proa up`, and gets more nodes with `proa node add`", line.path)
+}

@@ -1,0 +1,152 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/proa-project/proa/internal/driver/link"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// below returns the place of an absolute local path in a tree of the container, such as ROOT/C/Users for C:\Users.
+func below(root, local string) string {
+	volume := filepath.VolumeName(local)
+	return path.Join(root, filepath.ToSlash(strings.TrimSuffix(volume, ":")+local[len(volume):]))
+}
+
+func mountedAt(local string) string { return below("/host", local) }
+
+func (c *cluster) copiedTo(local string) string { return below(link.StateDir(c.name)+"/files", local) }
+
+// filePlan decides how the container gets each local path that the settings name.
+type filePlan struct {
+	*cluster
+	// isShared returns an error unless the daemon sees the client's file or directory at that path.
+	isShared func(local string) error
+	mounts   []string
+	once     []string // copies that only this command needs
+}
+
+// place returns the container's path for the value of a setting.
+func (p *filePlan) place(setting, local string) (string, error) {
+	if setting == "kubeconfig" { // the client writes it
+		return local, nil
+	}
+	local, err := filepath.Abs(local)
+	if err != nil {
+		return "", err
+	}
+	if setting == "audit-log-path" {
+		return mountedAt(local), p.mount(filepath.Dir(local))
+	}
+	info, err := os.Stat(local)
+	switch {
+	case setting == "nodes" || setting == "mount":
+		if errors.Is(err, fs.ErrNotExist) {
+			_ = os.MkdirAll(local, 0o755) // as for a node on the host; mount reports a failure
+		}
+		return mountedAt(local), p.mount(local)
+	case err != nil:
+		return "", err
+	case setting == "from" && info.IsDir():
+		return "", errors.New("a cluster in a container cannot be copied from a directory: name another such cluster, or a backup file")
+	case setting == "from" || setting == "images":
+		p.once = append(p.once, local)
+		return p.copiedTo(local), nil
+	case info.IsDir() && p.mount(local) == nil:
+		return mountedAt(local), nil
+	case info.IsDir():
+		p.warn("the daemon cannot mount %s, so the cluster gets a copy; %s updates it", local, p.advice("restart"))
+	}
+	p.Copies = union(p.Copies, local)
+	return p.copiedTo(local), nil
+}
+
+func (p *filePlan) mount(local string) error {
+	if !slices.Contains(p.Mounts, local) && !slices.Contains(p.mounts, local) {
+		if err := p.isShared(local); err != nil {
+			return fmt.Errorf("the daemon cannot mount %s: add it to the directories that its VM shares, or use a daemon on this host\n%w", local, err)
+		}
+	}
+	p.mounts = union(p.mounts, local)
+	return nil
+}
+
+// union returns a sorted set.
+func union(set []string, more ...string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(set, more))))
+}
+
+// checkShared mounts a path in a temporary container. A remote daemon may have another directory at that path, so the
+// container must also see one of its entries: a new one, if the directory is writable.
+func (c *cluster) checkShared(ctx context.Context, local string) error {
+	witness := local
+	if f, err := os.CreateTemp(local, ".proa-probe-"); err == nil {
+		witness = f.Name()
+		f.Close()
+		defer os.Remove(witness)
+	} else if entries, _ := os.ReadDir(local); len(entries) > 0 {
+		witness = filepath.Join(local, entries[0].Name())
+	}
+	s, err := c.connectTemporary(ctx, []string{local})
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	var seen bool
+	if err := s.Call(ctx, link.OpExists, mountedAt(witness), &seen); err != nil || seen {
+		return err
+	}
+	return errors.New("its host has another directory at that path")
+}
+
+// hostRegistries configures the registries of all clusters on a host.
+const hostRegistries = "/etc/proa/registries.yaml"
+
+// copyFiles refreshes the container's copies. The copy of a file that the user has deleted stays in use.
+func (s *session) copyFiles(ctx context.Context) (err error) {
+	for _, local := range s.cluster.Copies {
+		for _, file := range withReferences(nil, local) {
+			err = errors.Join(err, s.Upload(ctx, file, s.cluster.copiedTo(file)))
+		}
+	}
+	for _, local := range []string{configPath("registries.yaml"), hostRegistries} {
+		if f, unreadable := os.Open(local); unreadable == nil && f.Close() == nil && filepath.IsAbs(local) {
+			return errors.Join(err, s.Upload(ctx, local, hostRegistries))
+		}
+	}
+	return errors.Join(err, s.Call(ctx, link.OpRemove, link.Removal{Path: hostRegistries}, nil))
+}
+
+// referringKeys are the fields by which upstream's configuration files name other files, relative to themselves.
+var referringKeys = []string{"path", "staticPodPath", "resolvConf", "certificate-authority", "client-certificate", "client-key", "tokenFile"}
+
+// withReferences adds a file, if it exists, and the files that it refers to.
+func withReferences(files []string, file string) []string {
+	if slices.Contains(files, file) || !fspath.Exists(file) {
+		return files
+	}
+	files = append(files, file)
+	var root yaml.Node
+	if f, err := os.Open(file); err == nil {
+		_ = yaml.NewDecoder(f).Decode(&root) // a directory or a certificate has no references
+		f.Close()
+	}
+	for queue := []*yaml.Node{&root}; len(queue) > 0; queue = append(queue[1:], queue[0].Content...) {
+		for n, i := queue[0], 1; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+			if value := n.Content[i].Value; slices.Contains(referringKeys, n.Content[i-1].Value) && value != "" && !path.IsAbs(value) {
+				files = withReferences(files, filepath.Join(filepath.Dir(file), value))
+			}
+		}
+	}
+	return files
+}

@@ -1,0 +1,65 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"html"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/proa-project/proa/internal/driver/link"
+)
+
+// ui runs `proa ui` in the container, forwards its port, and opens the client's browser.
+func (c *cluster) ui(ctx context.Context, line commandLine) error {
+	local, err := strconv.ParseUint(cmp.Or(line.last("port"), "0"), 10, 16)
+	if err != nil {
+		return fmt.Errorf("--port: %.40q is not a port", line.last("port"))
+	}
+	return c.within(ctx, line, func(s *session) error {
+		var page string
+		defer func() { _ = os.Remove(page) }()
+		out := &lineWriter{write: func(text string) error {
+			address, err := s.forwardURL(ctx, strings.TrimSpace(text), uint16(local))
+			if err == nil {
+				fmt.Fprintln(c.Out, address)
+				page = openBrowser(address)
+			}
+			return err
+		}}
+		return s.run(ctx, c.command(line.without("port").words()...), streams{out: out})
+	})
+}
+
+// forwardURL returns the client's equivalent of a URL on the container's localhost.
+func (s *session) forwardURL(ctx context.Context, address string, local uint16) (string, error) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return "", err
+	}
+	port, err := strconv.ParseUint(u.Port(), 10, 16)
+	if err == nil {
+		err = s.Call(ctx, link.OpPublishOne, link.Mapping{Client: local, Container: uint16(port)}, &local)
+	}
+	u.Scheme, u.Host = "http", fmt.Sprint("127.0.0.1:", local)
+	return u.String(), err
+}
+
+// openBrowser opens a URL if there is a desktop, and returns a file that the caller must remove. The URL holds a secret,
+// and other users can read a process's arguments, so the browser gets a page that redirects to it. Sandboxed browsers
+// read only visible files in the home directory.
+func openBrowser(address string) (page string) {
+	home, _ := os.UserHomeDir() // "" selects the temporary directory
+	f, err := os.CreateTemp(home, "proa-ui-*.html")
+	if err != nil {
+		return ""
+	}
+	_, err = fmt.Fprintf(f, "<!doctype html><meta http-equiv=refresh content=\"0;url=%s\"><title>proa</title>\n", html.EscapeString(address))
+	if cmp.Or(err, f.Close()) != nil || openDocument(f.Name()) != nil {
+		_ = os.Remove(f.Name()) // the user has the printed URL
+	}
+	return f.Name()
+}

@@ -1,0 +1,252 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/cluster/inventory"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/driver/link"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// startPlan is an upRequest in the container's terms.
+type startPlan struct {
+	*upRequest
+	files filePlan
+	flags []argument
+	name  string // of the file, as errors show it
+	text  []byte
+}
+
+// up provides the container and its forwarder, runs `proa up` in it, and updates the kubeconfig.
+func (c *cluster) up(ctx context.Context, line commandLine) error {
+	release, err := c.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	fmt.Fprint(c.Err, line.request.notes.String())
+	plan, err := c.plan(ctx, line.request)
+	if err != nil {
+		return err
+	}
+	isNew, wasRunning := !c.exists(), c.container.State.Running
+	if err = c.provide(ctx, plan); err == nil {
+		err = c.runUp(ctx, plan)
+	}
+	if err != nil && !wasRunning {
+		if err := c.rollBack(context.WithoutCancel(ctx), isNew); err != nil {
+			c.warn("the container was not cleaned up: %v", err)
+		}
+	}
+	return err
+}
+
+// plan makes the checks that need no container.
+func (c *cluster) plan(ctx context.Context, r *upRequest) (p startPlan, err error) {
+	if err := c.checkRequest(r); err != nil {
+		return p, err
+	}
+	if !c.container.State.Running {
+		g, ctx := errgroup.WithContext(ctx)
+		g.Go(func() error { return c.Daemon.Check(ctx) })
+		g.Go(func() error { return c.findImage(ctx) })
+		if err := g.Wait(); err != nil {
+			return p, err
+		}
+	}
+	p = startPlan{upRequest: r, files: filePlan{cluster: c, isShared: func(local string) error { return c.checkShared(ctx, local) }}}
+	// Saved settings and existing nodes may use the earlier mounts. A container cannot start if one is gone.
+	p.files.mounts = slices.DeleteFunc(slices.Clone(c.Mounts), func(local string) bool {
+		gone := !c.container.State.Running && !fspath.Exists(local)
+		if gone {
+			c.warn("%s no longer exists, so it is not mounted", local)
+		}
+		return gone
+	})
+	if p.flags, p.name, p.text, err = r.translate(p.files.place); err != nil {
+		return p, err
+	}
+	if c.container.State.Running && !slices.Equal(p.files.mounts, c.Mounts) {
+		return p, fmt.Errorf("a running container cannot get more mounts: run %s first", c.advice("down"))
+	}
+	return p, nil
+}
+
+func (c *cluster) checkRequest(r *upRequest) (err error) {
+	if c.Owner != 0 && c.Container == "" { // an ephemeral cluster whose forwarder was killed
+		c.record = record{Daemon: c.Daemon}
+	}
+	if r.Ephemeral {
+		if c.exists() {
+			return fmt.Errorf("--ephemeral: the cluster %q already exists", c.name)
+		}
+		if c.Owner, err = caller(); err != nil {
+			return fmt.Errorf("--ephemeral: %w", err)
+		}
+		r.Kubeconfig = cmp.Or(r.Kubeconfig, "-")
+	}
+	if r.Kubeconfig != "" && r.Kubeconfig != "-" {
+		return kubeconfig.Check(r.Kubeconfig)
+	}
+	return nil
+}
+
+// provide leaves the container and its forwarder running.
+func (c *cluster) provide(ctx context.Context, p startPlan) error {
+	forwarded := c.container.State.Running && isForwarded(c.name) // that of a stopped container is about to exit
+	if !c.container.State.Running {
+		if err := c.reservePort(ctx, p.APIPort); err != nil {
+			return err
+		}
+		if err := c.start(ctx, p.files.mounts); err != nil {
+			return err
+		}
+	}
+	if err := c.save(ctx); err != nil || forwarded {
+		return err
+	}
+	return c.startForwarder()
+}
+
+// reservePort records the API server's port, which is the same on the client and in the container.
+func (c *cluster) reservePort(ctx context.Context, wanted int) error {
+	unlock, err := lock(ctx, statePath(commandLock), time.Minute)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	port := cmp.Or(wanted, c.APIPort)
+	if port == 0 {
+		port = c.freePort()
+	} else if !isForwarded(c.name) && !link.Available(uint16(port)) {
+		return fmt.Errorf("port %d is in use: stop the process that uses it, or choose another one with --api-port", port)
+	}
+	c.APIPort = port
+	return c.save(ctx)
+}
+
+// freePort returns a port that no cluster has, not even a stopped one.
+func (c *cluster) freePort() int {
+	others := recordedClusters()
+	if c.HostClusters != nil {
+		others = append(others, c.HostClusters()...)
+	}
+	port := settings.DefaultAPIPort
+	if c.name != settings.DefaultClusterName {
+		port++
+	}
+	taken := func(other inventory.Cluster) bool { return other.APIServer == apiURL(port) }
+	for port < settings.DefaultAPIPort+1000 && (slices.ContainsFunc(others, taken) || !link.Available(uint16(port))) {
+		port++
+	}
+	return port
+}
+
+func apiURL(port int) string { return "https://127.0.0.1:" + strconv.Itoa(port) }
+
+func (c *cluster) runUp(ctx context.Context, p startPlan) error {
+	s, err := c.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	for _, local := range p.files.once {
+		s.names = append(s.names, c.copiedTo(local), local)
+		defer s.discard(ctx, c.copiedTo(local))
+		err = errors.Join(err, s.Upload(ctx, local, c.copiedTo(local)))
+	}
+	if p.file != "" {
+		err = errors.Join(err, s.putText(ctx, p.name, p.text))
+	}
+	if err := errors.Join(err, s.copyFiles(ctx)); err != nil {
+		return err
+	}
+	// The command reports the ports that the forwarder has. It may also replace one that is not available.
+	_ = s.awaitPorts(ctx)
+	out := c.Out
+	if p.Kubeconfig == "-" {
+		out = c.Err
+	}
+	if p.Ephemeral {
+		fmt.Fprintf(c.Err, "the cluster %q stops when process %d exits\n", c.name, c.Owner)
+	}
+	std := streams{out: s.translated(out, "export KUBECONFIG="), err: s.translated(c.Err, "the cluster in "+link.DataDir(c.name)+" stops when")}
+	if err := s.run(ctx, s.upCommand(ctx, p), std); err != nil {
+		return err
+	}
+	if err := s.awaitPorts(ctx); err != nil {
+		return err
+	}
+	return s.shareKubeconfig(ctx, p.Kubeconfig)
+}
+
+func (s *session) upCommand(ctx context.Context, p startPlan) link.Command {
+	c := s.cluster
+	line := commandLine{path: "up", args: append(p.flags, option("kubeconfig", c.innerKubeconfig()), option("driver", Host))}
+	if p.APIPort == 0 && c.APIPort != 0 {
+		line.args = append(line.args, option("api-port", strconv.Itoa(c.APIPort)))
+	}
+	if p.file != "" {
+		line = line.with(option("file", p.name))
+	}
+	command := c.command(line.words()...)
+	command.Linger, command.Env = p.Ephemeral, append(s.lendLogins(ctx, p.Images), c.proxyEnvironment()...)
+	if settings.CheckClusterName(p.Template.From) == nil {
+		command.Template = p.Template.From
+	}
+	return command
+}
+
+var loopbackProxy = regexp.MustCompile(`(?i)https?_proxy=(\w+://)?(.*@)?(localhost|127\.[0-9.]+|\[::1\])([:/]|$)`)
+
+// proxyEnvironment returns the client's proxy variables, unless the container could not reach that proxy.
+func (c *cluster) proxyEnvironment() []string {
+	env := environment("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy")
+	if slices.ContainsFunc(env, loopbackProxy.MatchString) {
+		c.warn("the container cannot reach a proxy on localhost; name another address with --http-proxy, such as host.docker.internal")
+		return nil
+	}
+	return env
+}
+
+// discard deletes a path in the container. A failure only wastes space.
+func (s *session) discard(ctx context.Context, path string) {
+	_ = s.Call(context.WithoutCancel(ctx), link.OpRemove, link.Removal{Path: path}, nil)
+}
+
+// rollBack stops the container after a failed start, unless the server is running. It also removes the container if
+// that leaves no cluster behind.
+func (c *cluster) rollBack(ctx context.Context, isNew bool) error {
+	if err := c.find(ctx); err != nil {
+		return err
+	}
+	if c.container.State.Running && !c.isEphemeral() {
+		s, err := c.connect(ctx)
+		if err != nil {
+			return errors.Join(err, c.stop(ctx))
+		}
+		serves := s.run(ctx, c.command("status"), streams{out: io.Discard, err: io.Discard}) == nil
+		if isNew = isNew && !s.holdsCluster(ctx); isNew {
+			s.discard(ctx, link.StateDir(c.name))
+		}
+		if s.close(); serves {
+			return nil
+		}
+	}
+	if err := c.stop(ctx); err != nil || !isNew {
+		return err
+	}
+	return c.remove(ctx)
+}
