@@ -57,8 +57,17 @@ parse_arguments() {
 }
 
 detect_architecture() {
-	[ "$(uname -s)" = Linux ] || fail "proa runs on Linux. On this system, use its container image: ghcr.io/proa-project/proa"
-	case $(uname -m) in
+	machine=$(uname -m)
+	case $(uname -s) in
+	Linux) os=linux ;;
+	Darwin)
+		os=darwin
+		[ "${method:=archive}" = archive ] || fail "on macOS, the method must be archive"
+		[ "$(sysctl -n hw.optional.arm64 2>/dev/null)" != 1 ] || machine=arm64 # under Rosetta, uname reports x86_64
+		;;
+	*) fail "this script is for Linux and macOS. On Windows, unpack proa-windows-amd64.zip from $base" ;;
+	esac
+	case $machine in
 	x86_64 | amd64) arch=amd64 rpm_arch=x86_64 ;;
 	aarch64 | arm64) arch=arm64 rpm_arch=aarch64 ;;
 	*) fail "proa has no release for $(uname -m), only for x86_64 and aarch64" ;;
@@ -84,7 +93,7 @@ detect_method() {
 	case $method in
 	deb) suffix=_$arch.deb binary=/usr/bin/proa ;;
 	rpm) suffix=.$rpm_arch.rpm binary=/usr/bin/proa ;;
-	archive) suffix=-linux-$arch.tar.gz binary=$prefix/bin/proa ;;
+	archive) suffix=-$os-$arch.tar.gz binary=$prefix/bin/proa ;;
 	*) fail "the method must be deb, rpm or archive, not '$method'" ;;
 	esac
 }
@@ -171,8 +180,7 @@ fetch() {
 	file=$work/$name
 	say "Downloading $release/$name"
 	download "$release/$name" "$file" || fail "the download failed; nothing was installed"
-	has sha256sum || fail "sha256sum is needed to verify the download"
-	sum=$(sha256sum <"$file")
+	sum=$(if has sha256sum; then sha256sum; else shasum -a 256; fi <"$file") || fail "sha256sum or shasum is needed to verify the download"
 	[ "${sum%% *}" = "${entry%% *}" ] || fail "$name does not match its checksum; nothing was installed"
 }
 
@@ -215,7 +223,11 @@ report() {
 	# sudo's PATH has /usr/bin everywhere, but not /usr/local/bin on RHEL.
 	command=$binary
 	[ "$method" = archive ] || command=proa
-	if [ -z "$upgrading" ]; then
+	if [ "$os" = darwin ] && [ -z "$upgrading" ]; then
+		say "Start Docker or podman, and then a cluster with: $command up"
+	elif [ "$os" = darwin ]; then
+		say "A running cluster switches to this version with: $command down && $command up"
+	elif [ -z "$upgrading" ]; then
 		say "Start a cluster with: sudo $command up"
 	elif [ "$method" = archive ] || [ ! -d /run/systemd/system ]; then # otherwise the package restarts them
 		say "A running cluster switches to this version with: sudo $command restart"

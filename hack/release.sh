@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a release into dist/; docs/internals/releasing.md lists its files. Run it with `make release`, which sets the
-# compiler's flags. VERSION overrides git's version, and ARCHS the architectures.
+# compiler's flags. VERSION overrides git's version, ARCHS Linux's architectures, and CLIENTS the other platforms.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -41,6 +41,22 @@ package() {
   ARCH=$1 go run "$nfpm" package --config packaging/nfpm.yaml --target "dist/proa-${VERSION#v}.$rpm_arch.rpm"
 }
 
+# client OS-ARCH writes the archive and the SBOM of the client, which has no C libraries.
+client() {
+  local dir=dist/$1 binary=proa
+  [[ $1 != windows-* ]] || binary=proa.exe
+  local files=("$binary" LICENSE THIRD_PARTY_NOTICES.txt)
+  hack/client.sh "$1" "$dir/$binary"
+  go run ./hack/dist inventory -version "$VERSION" -libraries /dev/null \
+    -notices "$dir/THIRD_PARTY_NOTICES.txt" -sbom "dist/proa-$1.cdx.json" "$dir/$binary"
+  install -m 644 LICENSE "$dir"
+  if [[ $1 = windows-* ]]; then
+    (cd "$dir" && touch --date "@$SOURCE_DATE_EPOCH" "${files[@]}" && zip --quiet -X "../proa-$1.zip" "${files[@]}")
+  else
+    archive -C "$dir" "${files[@]}" | gzip -n >"dist/proa-$1.tar.gz"
+  fi
+}
+
 rm -rf dist
 mkdir -p dist/share dist/lgpl-sources
 for arch in "${archs[@]}"; do build "$arch"; done
@@ -50,6 +66,8 @@ dist/proa completion bash >dist/share/proa.bash
 dist/proa completion fish >dist/share/proa.fish
 dist/proa completion zsh >dist/share/_proa
 for arch in "${archs[@]}"; do package "$arch"; done
+for platform in ${CLIENTS-darwin-arm64 darwin-amd64 windows-amd64}; do client "$platform"; done
+packaging/formula.sh "$VERSION" dist >dist/proa.rb
 go run ./hack/dist image -version "$VERSION" -o dist/proa-image.tar "${archs[@]/#/dist/}"
 
 if cat dist/*/libraries | hack/libraries.sh sources dist/lgpl-sources; then
@@ -60,4 +78,4 @@ else
 fi
 cp install.sh dist
 awk '/^## / {sections++; next} sections == 1' CHANGELOG.md >dist/release-notes.md
-(cd dist && sha256sum -- install.sh proa[-_]* >checksums.txt && cat checksums.txt)
+(cd dist && sha256sum -- install.sh proa.rb proa[-_]* >checksums.txt && cat checksums.txt)

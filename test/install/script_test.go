@@ -163,9 +163,31 @@ func TestTruncatedScriptDoesNothing(t *testing.T) {
 	}
 }
 
+func TestScriptInstallsTheClientOnMacOS(t *testing.T) {
+	const name = "proa-darwin-arm64.tar.gz"
+	archive := fakeRelease(t, "", "v0.1.0")["/"+archiveName]
+	url := serveFiles(t, map[string][]byte{"/" + name: archive, "/checksums.txt": fmt.Appendf(nil, "%x  %s\n", sha256.Sum256(archive), name)})
+	// A shell under Rosetta, without sha256sum.
+	const mac = `uname() { [ "$1" = -s ] && echo Darwin || echo x86_64; }; sysctl() { echo 1; }; command() { [ "$2" != sha256sum ] && which "$2"; }`
+	prefix := t.TempDir()
+	if out, err := pipe(mac+"\n"+script(t), url, prefix); err != nil || installed(prefix) != "v0.1.0" || strings.Contains(out, "sudo") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestFormulaNamesEachArchiveWithItsChecksum(t *testing.T) {
+	dir := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(dir, "proa-darwin-arm64.tar.gz"), nil, 0o644))
+	out, err := exec.Command("../../packaging/formula.sh", "v1.2.3", dir).CombinedOutput()
+	want := fmt.Sprintf(`on_macos do on_arm do url "https://github.com/proa-project/proa/releases/download/v1.2.3/proa-darwin-arm64.tar.gz" sha256 "%x" end end`, sha256.Sum256(nil))
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestScriptSuggestsAlternativesOnOtherSystems(t *testing.T) {
 	for uname, want := range map[string]string{
-		"echo Darwin": "container image",
+		"echo MINGW64_NT-10.0":                        "proa-windows-amd64.zip",
 		`[ "$1" = -s ] && echo Linux || echo riscv64`: "no release for riscv64",
 	} {
 		out, err := pipe("uname() { "+uname+"; }\n"+script(t), serveFiles(t), t.TempDir())
