@@ -6,6 +6,8 @@ export PATH := $(PATH):/usr/local/go/bin
 # fieldsv1string: objects share equal managed fields, such as those of a workload's replicas.
 # netgo, osusergo: the resolver and user lookup of a release, so that tests cover them, and a release reuses the build cache.
 TAGS := kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo
+# On macOS and Windows, kubectl uses the system's resolver, which knows the domains of a VPN.
+CLIENT_TAGS := kustomize_disable_go_plugin_support,fieldsv1string
 # Builds are identical in any directory, so that checkouts and tests share one cache. The linker
 # drops debug information, whose generation takes an eighth of the compiler's time.
 export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS)
@@ -62,6 +64,13 @@ bin/quickstart.tar: $(wildcard cmd/quickstart/*.go cmd/quickstart/generate/*.go 
 bin/gateway-api.yaml: go.mod
 	internal/controlplane/addons/gateway-api.sh bin
 
+.PHONY: image
+bin/proa-image.tar: build
+	go run ./hack/dist development-image -version $(VERSION) -o $@ bin
+
+image: bin/proa-image.tar ## load this build's container image, for `bin/proa up --driver docker`; DOCKER=podman
+	$(or $(DOCKER),docker) load --input $<
+
 up: setup build ## start a cluster and run a first pod
 	bin/proa up --data-dir $(DATA_DIR)
 	@bin/proa quickstart --data-dir $(DATA_DIR)
@@ -79,7 +88,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test why-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
+SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test clients driver-test machine-test-driver why-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -138,14 +147,15 @@ fix: ## format the code and apply the linters' automatic fixes
 # PAGE=docs/reference/benchmarks.md writes the last results' page, ONLY=pods,memory measures a part.
 # ONLY=density runs 500 pods on this host.
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
+# ONLY=driver compares `proa up --driver docker` with a plain start of the container.
 # ONLY=churn measures the memory retained after 1,800 pods.
 # ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
 # ONLY=pull compares image pulls with podman, containerd and a shell pipeline; ONLY=cache runs that image in a second cluster.
 # ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
 # AGAINST=file compares with another release's binary in alternating runs and reports regressions; run it before each release, against the previous one.
 # ONLY=network compares services with those of kube-proxy, whose first build takes a few minutes.
-bench: setup build ## benchmark startup, pods, deletion, memory and services against the goals, podman, containerd and kube-proxy
-	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip $(if $(AGAINST),,$(findstring kubernetes,$(or $(ONLY),kubernetes)))
+bench: setup bin/proa-image.tar ## benchmark startup, pods, deletion, memory and services against the goals, podman, containerd and kube-proxy
+	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip dockerd $(if $(AGAINST),,$(findstring kubernetes,$(or $(ONLY),kubernetes)))
 	go run ./test/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST))
 
 critest: setup build ## run upstream's CRI validation suite: make critest [FOCUS=regexp] [SKIP=regexp]
@@ -216,6 +226,7 @@ generate: ## regenerate the generated files
 
 release: setup ## build archives, packages and the container image into dist/; ARCHS=amd64 builds one architecture
 	@$(if $(filter arm64,$(or $(ARCHS),arm64)),hack/setup.sh cross)
+	@hack/setup.sh zip
 	VERSION=$(VERSION) hack/release.sh
 
 .PHONY: install-test
@@ -225,8 +236,8 @@ install-test: release ## test each installation method on a clean Debian system;
 
 .PHONY: tutorial-test
 TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
-tutorial-test: setup build ## follow the tutorial literally; TRAEFIK=/path/to/traefik replaces conda-forge's
-	@hack/setup.sh test podman runc $(if $(filter file,$(origin TRAEFIK)),traefik)
+tutorial-test: setup bin/proa-image.tar ## follow the tutorial literally, on the host and through Docker and podman; TRAEFIK=/path/to/traefik replaces conda-forge's
+	@hack/setup.sh test podman dockerd $(if $(filter file,$(origin TRAEFIK)),traefik)
 	PROA_TRAEFIK=$(TRAEFIK) go test -vet=off -count=1 -timeout 30m -v ./test/tutorial
 
 .PHONY: why-test
@@ -234,6 +245,24 @@ HELM ?= $(CURDIR)/bin/helm/bin/helm
 why-test: setup build ## check `proa why` against broken and healthy setups; FOCUS=regexp HELM=/path/to/helm
 	@hack/setup.sh test $(if $(filter file,$(origin HELM)),helm)
 	PROA_HELM=$(HELM) PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 16 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
+
+.PHONY: clients
+clients: ## compile and vet the client and proatest for macOS and Windows
+	for platform in darwin-arm64 windows-amd64; do \
+		export GOOS=$${platform%-*} GOARCH=$${platform#*-} CGO_ENABLED=0; \
+		go build -tags $(CLIENT_TAGS) -o bin/$$platform/ ./cmd/proa && \
+		go vet -tags $(CLIENT_TAGS) ./cmd/proa ./pkg/proatest ./internal/driver{,/daemon,/link} || exit; \
+	done
+
+.PHONY: driver-test machine-test-driver
+driver-test: setup bin/proa-image.tar ## test the Docker driver against remote Docker and podman daemons
+	@hack/setup.sh test dockerd
+	for driver in docker podman; do PROA_TEST_DRIVER=$$driver go test -vet=off -count=1 -timeout 30m -v ./test/driver || exit; done
+
+# The client on this host, and Docker in a VM.
+machine-test-driver: setup bin/proa-image.tar
+	@hack/setup.sh test dockerd
+	go run ./test/machine -suite driver -cpus 1
 
 clean: ## remove what was built
 	rm -rf bin dist

@@ -11,6 +11,7 @@
 #   setup.sh helm             Helm from conda-forge, in bin/helm
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
 #   setup.sh coredns          CoreDNS from conda-forge, in bin/coredns
+#   setup.sh dockerd          Debian's Docker, unpacked in bin/docker so that no service starts
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -35,6 +36,7 @@ for what in "$@"; do
     arm64-vm) want qemu-system-aarch64 qemu-system-arm; want depmod kmod ;;
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
+    dockerd) want runc; want iptables; want curl ;;
     igzip) want igzip isal ;;
     busybox | coredns | helm | kubernetes | traefik) ;; # below
     *) want "$what" ;;
@@ -112,6 +114,30 @@ if [[ " $* " = *" coredns "* ]]; then
     command -v micromamba >/dev/null || { say "install micromamba, or pass the path of CoreDNS as COREDNS"; exit 1; }
     micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge coredns=1.8.4
   fi
+fi
+
+docker=$(dirname "$0")/../bin/docker
+if [[ " $* " = *" dockerd "* && ! -d $docker ]]; then
+  rm -rf "$docker.new" && mkdir -p "$docker.new"
+  (
+    cd "$docker.new"
+    packages=(docker.io containerd)
+    apt-cache show docker.io &>/dev/null || apt-get update -qq
+    if apt-cache show docker-cli 2>/dev/null | grep ^Filename >/dev/null; then packages+=(docker-cli); fi # since Debian 13
+    apt-get download -qq -o "APT::Sandbox::User=$(id -un)" "${packages[@]}"
+    for package in *.deb; do dpkg --extract "$package" . && rm "$package"; done
+    # Docker 20.10 asks for every capability for a privileged container. Like podman, ask only for those that the host has.
+    setpriv --dump | grep 'bounding.*sys_resource' >/dev/null || install /dev/stdin usr/bin/runc <<WRAPPER
+#!/bin/sh
+for arg; do
+  case \$flag in --bundle) spec=\$arg/config.json ;; --process) spec=\$arg ;; esac
+  flag=\$arg
+done
+[ -z "\$spec" ] || sed -i 's/"CAP_SYS_RESOURCE",//g' "\$spec"
+exec $(command -v runc) "\$@"
+WRAPPER
+  )
+  mv "$docker.new" "$docker"
 fi
 
 if [[ " $* " = *" traefik "* ]]; then

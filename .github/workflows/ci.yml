@@ -21,3 +21,12 @@ jobs:
           persist-credentials: false
           set-safe-directory: true
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && .ci/run
+  clients:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make clients

@@ -124,6 +124,7 @@ var parts = []part{
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.growth(ctx) }},
 	{name: "kubernetes", measure: besideKubernetes},
 	{name: "nodes", measure: localNodes},
+	{name: "driver", measure: driverStarts},
 	{name: "push", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.pushes(ctx) }},
 	{name: "pull", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.pulls(ctx, o) }, onRequest: true},
 	{name: "cache", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.cachedPods(ctx, o) }, onRequest: true},

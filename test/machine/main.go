@@ -25,7 +25,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.suite, "suite", "bookworm", "guest OS to test on: bullseye, bookworm, trixie, kernel, arm64 or selinux")
+	flag.StringVar(&o.suite, "suite", "bookworm", "guest OS to test on: bullseye, bookworm, trixie, kernel, driver, arm64 or selinux")
 	flag.StringVar(&o.proa, "proa", "bin", "path to the package, release binary or `make build` output directory to install")
 	flag.StringVar(&o.part, "part", "", "run only the parts whose names match this regular expression")
 	flag.StringVar(&o.image, "image", "", "path to a release's container image archive to test with Docker")
@@ -54,6 +54,9 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	parts := slices.DeleteFunc(sys.parts, func(p part) bool { return !chosen.MatchString(p.name) })
 	install := (*session).install
+	if o.suite == "driver" { // nothing is installed in the VM
+		install = driverFromOutside
+	}
 	if sys.hostsSuites {
 		install = (*session).prepareForSuites
 		if parts, err = resumable(parts, results, o.rerun); err != nil {
@@ -71,7 +74,7 @@ func run(ctx context.Context, o options) (err error) {
 		}
 		defer func() { err = errors.Join(err, m.stop()) }()
 	}
-	s := &session{ctx: ctx, vm: m, imageArchive: o.image}
+	s := &session{ctx: ctx, vm: m, shell: m.run, imageArchive: o.image}
 	fmt.Println(s.run(". /etc/os-release; echo $PRETTY_NAME, Linux $(uname -rm), cgroup $(stat -fc %T /sys/fs/cgroup)"))
 	if err := install(s, o.proa); err != nil {
 		return err

@@ -25,6 +25,8 @@ type session struct {
 	debian         string // the path of the installed .deb; empty if proa was installed as a binary
 	imageArchive   string // the container image of a release, if one is to be tested
 	passed, failed int
+	// shell runs the checks' scripts, normally in the VM.
+	shell func(ctx context.Context, script string) (string, error)
 }
 
 // command is the timeout for one command, long enough for an emulated VM under load.
@@ -34,7 +36,7 @@ const command = 25 * time.Minute
 func (s *session) run(script string) string {
 	ctx, cancel := context.WithTimeout(s.ctx, command)
 	defer cancel()
-	out, err := s.vm.run(ctx, script)
+	out, err := s.shell(ctx, script)
 	if ctx.Err() != nil {
 		out += fmt.Sprintf("\n(%v)", err)
 	}

@@ -27,6 +27,8 @@ func systemNamed(name string) (system, error) {
 		}}, nil
 	case "kernel":
 		return system{name: "trixie", recipe: "debian.sh", arch: "amd64", kernelArgs: "console=ttyS0 quiet", parts: kernelParts(), hostsSuites: true}, nil
+	case "driver":
+		return system{name: "trixie", recipe: "debian.sh", arch: "amd64", kernelArgs: "console=ttyS0 quiet"}, nil
 	case "arm64":
 		return system{name: name, recipe: "arm64.sh", arch: "arm64", kernelArgs: "console=ttyAMA0", parts: []part{
 			{"start", start}, {"pods", runPods}, {"isolation", isolation}, {"kill", kill}, {"reboot", reboot}, {"purge", purge},
@@ -37,7 +39,7 @@ func systemNamed(name string) (system, error) {
 			{"relabel", seLinuxRelabel}, {"reboot", reboot}, {"unlabelled", seLinuxWithoutContainers}, {"purge", purge},
 		}}, nil
 	}
-	return system{}, fmt.Errorf("unknown suite %q: choose bullseye, bookworm, trixie, kernel, arm64 or selinux", name)
+	return system{}, fmt.Errorf("unknown suite %q: choose bullseye, bookworm, trixie, kernel, driver, arm64 or selinux", name)
 }
 
 // emulator returns the QEMU binary, and the arguments that depend on the system.

@@ -26,7 +26,12 @@ func TestTutorial(t *testing.T) {
 	if traefik == "" {
 		t.Skip("it needs podman and Traefik: run `make tutorial-test`")
 	}
-	w := newWorkstation(t, traefik)
+	for _, driver := range []string{"host", "docker", "podman"} {
+		t.Run(driver, func(t *testing.T) { follow(t, newWorkstation(t, traefik, driver), steps) })
+	}
+}
+
+func follow(t *testing.T, w *workstation, steps []step) {
 	for _, s := range steps {
 		if s.file != "" {
 			w.save(s.file, []byte(s.text))

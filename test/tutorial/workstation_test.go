@@ -2,7 +2,6 @@ package tutorial
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,32 +20,26 @@ type workstation struct {
 	*testing.T
 	lab     *cluster.Lab
 	host    *cluster.Host
+	driver  string
 	exports string // the user's export commands so far
 }
 
-// setUp is formatted with the directory of the build and the name of Traefik's image.
+// setUp is formatted with the host's address, the name of Traefik's image, and the command that loads the base image.
 const setUp = `
-mkdir -p /run/etc/upper /run/etc/work /var/tmp
-mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc/upper,workdir=/run/etc/work /etc
-useradd --create-home --home-dir /var/reader reader
-chown reader .
-mkdir ../build; (cd %s; cp proa proa-keeper pause gateway-api.yaml "$OLDPWD/../build")
-
-mkdir -p /etc/proa /etc/containers
-echo 'registries: {docker.io: {mirrors: ["http://127.0.0.1:5999"], mirrorOnly: true}}' >/etc/proa/registries.yaml
-printf '[storage]\ndriver="vfs"\ngraphroot="/var/containers"\nrunroot="/run/containers"\n' >/etc/containers/storage.conf
-printf '[engine]\ncgroup_manager="cgroupfs"\nevents_logger="none"\nlock_type="file"\n' >/etc/containers/containers.conf
-echo '{version: 0.1, storage: {filesystem: {rootdirectory: /var/mirror}}, http: {addr: "127.0.0.1:5999"}}' >/etc/mirror.yaml
+echo 'registries: {docker.io: {mirrors: ["http://%[1]s:5999"], mirrorOnly: true}}' >/etc/proa/registries.yaml
+echo '{version: 0.1, storage: {filesystem: {rootdirectory: /var/mirror}}, http: {addr: "%[1]s:5999"}}' >/etc/mirror.yaml
 docker-registry serve /etc/mirror.yaml >/var/log/mirror 2>&1 &
-curl --silent --retry 20 --retry-connrefused http://127.0.0.1:5999/v2/
-for archive in *.tar; do podman load --input $archive; rm $archive; done
-podman push --tls-verify=false docker.io/%[2]s 127.0.0.1:5999/%[2]s
+curl --silent --retry 20 --retry-connrefused http://%[1]s:5999/v2/
+podman load --input traefik.tar
+podman push --tls-verify=false docker.io/%[2]s %[1]s:5999/%[2]s
 podman rmi docker.io/%[2]s
+%[3]s load --input nginx.tar
+rm *.tar
 `
 
-func newWorkstation(t *testing.T, traefik string) *workstation {
+func newWorkstation(t *testing.T, traefik, driver string) *workstation {
 	t.Helper()
-	w := &workstation{T: t}
+	w := &workstation{T: t, driver: driver}
 	binary, err := cluster.Binary()
 	w.check(err)
 	dir, err := os.MkdirTemp("", "proa-tutorial-") // only root may enter t.TempDir
@@ -54,16 +47,22 @@ func newWorkstation(t *testing.T, traefik string) *workstation {
 	w.lab, err = cluster.NewLab(dir)
 	w.check(err)
 	t.Cleanup(func() {
-		_, _ = w.asRoot("proa down --name dev --purge") // after a failure, for its cgroups
 		w.check(w.lab.Close())
 		w.check(os.Remove(dir))
 	})
-	w.host, err = w.lab.AddHost("laptop", filepath.Join(dir, "build", "proa"))
+	w.host, err = w.lab.AddLaptop(binary)
 	w.check(err)
-	w.check(w.host.PowerOn())
-	if out, err := w.asRoot(fmt.Sprintf(setUp, filepath.Dir(binary), w.saveImages(traefik))); err != nil {
-		t.Fatalf("set up the host: %v\n%s", err, out)
+	t.Cleanup(func() { _, _ = w.host.Run("proa down --name dev --purge") }) // after a failure, for its cgroups
+	builder := "podman"
+	if driver != "host" {
+		daemon, err := w.lab.AddDaemon(driver, filepath.Dir(binary), w.host)
+		w.check(err)
+		t.Cleanup(daemon.RemoveContainers)
+		w.exports, builder = daemon.Exports, daemon.Exports+driver
+		// macOS and Windows let users listen on port 80. test/driver covers Linux's default.
+		w.check(w.host.SetUp("echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start"))
 	}
+	w.check(w.host.SetUp(fmt.Sprintf(setUp, w.host.Addr, w.saveImages(traefik), builder)))
 	return w
 }
 
@@ -81,7 +80,8 @@ func (w *workstation) saveImages(traefik string) string {
 	for tag, image := range map[string]*imagetest.Built{name: controller, "library/nginx:1.29": nginx} {
 		var archive bytes.Buffer
 		w.check(image.WriteDockerArchive(&archive, "docker.io/"+tag))
-		w.save(image.Config.Digest.Encoded()+".tar", archive.Bytes())
+		repository, _, _ := strings.Cut(filepath.Base(tag), ":")
+		w.save(repository+".tar", archive.Bytes())
 	}
 	return name
 }
@@ -97,26 +97,18 @@ func (w *workstation) save(name string, content []byte) {
 	w.check(os.WriteFile(w.lab.Path(filepath.Join(w.lab.Shared(), name)), content, 0o644))
 }
 
-// enter runs a command as the user. podman runs as root, as Docker's daemon does.
+// enter runs a command as the user, with the changes that the page prescribes for a container and for Docker. Without a
+// daemon, podman runs as root, as Docker's daemon does.
 func (w *workstation) enter(command string) (string, error) {
-	switch program, _, _ := strings.Cut(command, " "); program {
-	case "sudo", "podman":
-		return w.asRoot("SUDO_UID=$(id -u reader) " + command)
-	case "export":
+	switch program, rest, _ := strings.Cut(command, " "); {
+	case program == "export":
 		w.exports += command + "\n"
+	case w.driver == "host" && (program == "sudo" || program == "podman"):
+		return w.host.Run("SUDO_UID=$(id -u reader) " + command)
+	case program == "sudo":
+		command = rest
+	case program == "podman" && w.driver == "docker":
+		command = "docker " + strings.ReplaceAll(rest, "--tls-verify=false", "")
 	}
-	return w.asRoot("HOME=~reader setpriv --reuid reader --regid reader --init-groups sh -c " + quote(w.exports+command))
+	return w.host.RunAsUser(w.exports + command)
 }
-
-func (w *workstation) asRoot(script string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
-	defer cancel()
-	var out bytes.Buffer
-	cmd, err := w.host.Start(ctx, fmt.Sprintf("timeout %.0f sh -ec %s", patience.Seconds(), quote(script)), &out)
-	if err == nil {
-		err = cmd.Wait()
-	}
-	return out.String(), err
-}
-
-func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

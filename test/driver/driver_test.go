@@ -1,0 +1,122 @@
+package driver
+
+import (
+	"os"
+	"testing"
+
+	"github.com/proa-project/proa/test/cluster"
+)
+
+// TestDriver covers what the tutorial does not. The steps share one cluster.
+func TestDriver(t *testing.T) {
+	d := newDesk(t)
+	d.expect(`is Ready.*context "proa-dev".*Loading busybox:1 from`, `proa up --name dev; proa image load busybox:1
+		kubectl run web --image busybox:1 -- sh -c 'trap exit TERM; echo hello >/tmp/index.html; httpd -h /tmp; sleep 9999 & wait'
+		kubectl wait --for=condition=Ready pod/web --timeout=2m`)
+	if t.Failed() {
+		return
+	}
+	d.step("errors", failures)
+	d.step("ports", ports)
+	d.step("commands", commands)
+	d.step("copies", copies)
+	d.step("files", files)
+	d.step("ephemeral", ephemeral)
+	d.step("proatest", library)
+	d.step("kind", kind)
+	d.step("version", otherVersion)
+	d.step("local", localDaemon)
+	d.expect(`context "proa-dev" is removed.*There are no clusters`, `proa down --purge --name dev; proa list
+		gone() { [ -z "$(docker ps --all --quiet; pgrep -f '^proa driver-forward')" ]; }; eventually gone`)
+}
+
+func failures(d desk) {
+	d.expect("cannot reach the .* daemon", "export DOCKER_HOST=tcp://127.0.0.1:1 CONTAINER_HOST=tcp://127.0.0.1:1; fails proa up --name a")
+	d.expect("is missing, and cannot be pulled", "fails env PROA_IMAGE=localhost:1/proa proa up --name a")
+	d.expect("has proa of no known version, but this client is v", "fails env PROA_IMAGE=busybox:1 proa up --name a")
+	d.expect("port 6444 is in use", "fails proa up --name a --api-port 6444")
+	d.expect("bad.yaml: line 3: controllers", `printf "${header}controllers: [nonsense]" >bad.yaml; fails proa up --name a -f bad.yaml`)
+	d.expect(`no cluster named "a"`, "fails proa status --name a")
+	d.expect("unknown flag: --prge.*web +1/1", "fails proa down --name dev --prge; kubectl get pods")
+}
+
+func ports(d desk) {
+	d.expect("hello\nhello.*8080/TCP → default/low:80", `kubectl expose pod web --type LoadBalancer --port 8123 --target-port 80
+		kubectl expose pod web --type LoadBalancer --port 80 --name low
+		eventually curl -sf localhost:8123; eventually curl -sf localhost:8080; proa status`)
+	d.expect("", `kubectl delete service low; closed() { [ -z "$(ss -Hltn sport 8080)" ]; }; eventually closed`)
+	// A forwarder that has died is replaced by the next command, and so is a server.
+	d.expect("web +1/1.*hello", `pid=$(pgrep -f '^proa driver-forward --name dev'); kill -9 $pid; eventually fails curl -sf localhost:8123
+		kubectl get pods; curl -sf localhost:8123`)
+	d.check(d.daemon.SetUp(`kill -9 $(pgrep -f '^proa server --data-dir /var/lib/proa.d/dev')`))
+	d.expect("hello.*web +1/1 +Running +0", "proa status --wait 2m; eventually curl -sf localhost:8123; kubectl get pods")
+}
+
+func commands(d desk) {
+	d.expect(`dev +running +(docker|podman) +https://127.0.0.1:6444 +proa-dev \*`, "env -u PROA_DRIVER proa list")
+	d.expect("<title>", `proa ui --port 8200 >url & eventually grep 127.0.0.1:8200 url; curl -sSfL -c cookies "$(cat url)" | grep '<title>'; kill $!; wait $!`)
+	d.expect("\x1b\\[", "TERM=xterm script -qec 'proa timeline web' /dev/null")
+	d.expect("pod/web", "proa kubeconfig --cluster dev --name alice >alice; kubectl --kubeconfig alice get pods -o name")
+	d.expect("library/a:1.*library/b:1", "proa image import --name a:1 busybox.tar; proa image import - --name b:1 <busybox.tar")
+	d.expect("status.json", "proa support-bundle; tar tf proa-support-*.tar.gz")
+	d.expect("restored|layer", "proa image cache save - >cache; proa image cache restore cache")
+}
+
+func copies(d desk) {
+	d.expect("^my backup is written.*600", "proa backup --name dev 'my backup'; stat -c %a 'my backup'")
+	d.expect("precious", "echo precious >notes; fails proa backup --name dev notes; cat notes")
+	d.expect(`context "proa-copy".*web +1/1`, "proa up --name copy --from dev; kubectl get pods; proa down --purge --name copy")
+	d.expect("proa up --name back.*context .proa-back.*pod/web", "proa restore 'my backup' --name back; proa up --name back; kubectl get pods -o name; proa down --purge --name back")
+	d.expect("pod/web", "proa up --name copy --from './my backup' --kubeconfig - >copy; KUBECONFIG=copy kubectl get pods -o name; proa down --purge --name copy")
+}
+
+func files(d desk) {
+	d.expect("the daemon cannot mount /var/reader/data", "mkdir data; fails proa up --name files --mount data:/data")
+	d.expect("has another directory", "fails proa up --name files --mount /var/tmp:/data")
+	d.expect("gets a copy.*from the laptop.*pods=33", `mkdir -p project/static "$shared/my site"; echo from the laptop >"$shared/my site/index.html"
+		echo '{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, maxPods: 33}' >project/kubelet.yaml
+		echo '{apiVersion: v1, kind: Pod, metadata: {name: site}, spec: {hostNetwork: true, terminationGracePeriodSeconds: 1, volumes: [{name: v, hostPath: {path: /site}}], containers: [{name: c, image: "busybox:1", command: [httpd, -fp, "81", -h, /site], volumeMounts: [{name: v, mountPath: /site}]}]}}' >project/static/site.yaml
+		printf "\357\273\277${header}name: files\r\ndriver: $PROA_DRIVER\r\nconfig: kubelet.yaml\r\npod-manifest-path: static\r\nimages: [../busybox.tar]\r\n" >project/proa.yaml
+		echo "nodes: [{ports: ['8300:81'], mounts: ['$shared/my site:/site']}]" >>project/proa.yaml
+		unset PROA_DRIVER; proa up -f project/proa.yaml; eventually curl -sf localhost:8300
+		kubectl get nodes -o jsonpath='pods={..capacity.pods}'`)
+	d.expect("cannot get more mounts", "fails proa up --name files --mount $shared:/data")
+	d.expect("config: /var/reader/project/kubelet.yaml", "proa down --name files; proa settings --name files")
+	// The cluster is in the volumes, so it survives its container.
+	d.expect("files +stopped.*from the laptop.*44", `docker rm proa-files; proa list; sed -i s/33/44/ project/kubelet.yaml; proa up --name files
+		eventually curl -sf localhost:8300; kubectl get nodes -o jsonpath='{..capacity.pods}'; proa down --purge --name files`)
+}
+
+func ephemeral(d desk) {
+	d.expect(`stops when process.*tmp-\w+ +running +ephemeral.*node +proa-tmp`, "proa up --ephemeral >tmp; export KUBECONFIG=tmp; proa list; proa status; true")
+	d.expect("", "gone() { ! { docker ps --all; ls .config/proa/containers; } | grep -q tmp-; }; eventually gone")
+}
+
+// library runs TestLibrary as the user.
+func library(d desk) {
+	self, err := os.Executable()
+	d.check(err)
+	d.check(d.laptop.SetUp("install " + cluster.Quote(self) + " /var/reader/library.test"))
+	d.expect("--- PASS: TestLibrary", "PROA_TEST_TEMPLATE=dev ./library.test -test.v -test.run TestLibrary")
+}
+
+func kind(d desk) {
+	d.expect("ci\n.*ci-control-plane +Ready", `export PROA_KIND_MODE=docker; proa kind create cluster --name ci; proa kind get clusters
+		proa kind load docker-image busybox:1 --name ci; kubectl --context kind-ci get nodes; proa kind delete cluster --name ci`)
+}
+
+// otherVersion checks that a client of another version gives advice, and can follow it.
+func otherVersion(d desk) {
+	d.expect("but this client is w.*proa down --name dev.*dev +stopped", `v=$(proa version | cut -d ' ' -f 3)
+		LC_ALL=C sed "s/$v/w${v#v}/g" "$(command -v proa)" >other; chmod +x other
+		fails ./other status --name dev; ./other down --name dev; proa list`)
+}
+
+// localDaemon checks that a user gets port 80 from a daemon on the same host, and that only that user gets the registry.
+func localDaemon(d desk) {
+	d.check(d.daemon.SetUp("useradd --create-home --home-dir /var/reader reader; ln -sf $PWD/../build/proa ../vm/bin/proa"))
+	d.laptop = d.daemon.Host
+	d.expect("Ingresses respond at http://NAME.localhost\n.*127.0.0.1:80 ", "proa up --addons ingress --registry; curl -sf localhost:5000/v2/; ss -ltn")
+	d.check(d.daemon.SetUp("! setpriv --reuid nobody curl -sf localhost:5000/v2/"))
+	d.expect("removed", "proa down --purge")
+}
