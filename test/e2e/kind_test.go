@@ -63,7 +63,7 @@ kubeadmConfigPatches:
 	l.serveSite()
 	l.serves("two", "127.0.0.1")
 	l.expect(`Server Version: v1\.35.*`+l.host.Addr.String()+":7443", "kubectl version; kubectl config view")
-	l.expect(`^110 250 .*10.244.*fd00:10:244`, "kubectl get nodes -o 'jsonpath={..capacity.pods} {..podCIDRs}'")
+	l.expect(`^110 250 10250 10250 .*10.244.*fd00:10:244`, "kubectl get nodes -o 'jsonpath={..capacity.pods} {..kubeletEndpoint.Port} {..podCIDRs}'")
 	l.expect("LimitedSwap", "kind get kubeconfig --internal >internal; kubectl --kubeconfig internal get --raw /api/v1/nodes/kind-worker/proxy/configz")
 	l.expect("Forbidden", `! kubectl patch service site -p '{"spec": {"externalIPs": ["192.0.2.1"]}}'`)
 	l.eventually("site", `grep '"patch"' one/audit.log`)
@@ -86,10 +86,10 @@ func TestKindFallsBackToRootless(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := fmt.Sprintf(kindHeader+"networking: {apiServerPort: %d}\nnodes: [{}, {role: worker, extraPortMappings: [{listenAddress: 127.0.0.1, hostPort: %d, containerPort: 10250}]}]", ports[0], ports[1])
+	config := fmt.Sprintf(kindHeader+"networking: {apiServerPort: %d}\nnodes: [{}, {role: worker, extraPortMappings: [{listenAddress: 127.0.0.1, hostPort: %d, containerPort: 8080}]}]", ports[0], ports[1])
 	u.expect("Running proa in rootless mode\n • Ready", "echo '"+config+"' | proa kind create cluster --config -")
-	u.expect("kind-worker", "proa kind export kubeconfig && proa kubectl --kubeconfig .kube/config get nodes")
-	u.expect("Unauthorized", fmt.Sprintf("curl -ksS https://127.0.0.1:%d/pods", ports[1]))
+	u.expect("created", `proa kubectl run web --image proa.dev/quickstart:latest --image-pull-policy Never --overrides '{"spec": {"hostNetwork": true}}'`)
+	u.expect("200 OK", fmt.Sprintf("curl -isS --retry 60 --retry-delay 1 --retry-all-errors 127.0.0.1:%d", ports[1]))
 	u.expect("complete", "proa kind export logs logs && tar tf logs/*.gz >/dev/null && echo complete")
 	u.expect("No kind clusters", "proa kind delete cluster && proa kind get clusters")
 }
