@@ -60,7 +60,8 @@ func (h Host) candidates(ctx context.Context) ([]*cluster, error) {
 // identify reads the cluster's settings, and determines whether it is a kind cluster.
 func (c *cluster) identify(ctx context.Context) error {
 	var shown struct{ Settings map[string][]string }
-	if err := decode(c.command(ctx, "settings", "-o", "json"), &shown); err != nil {
+	// A start that fails early leaves a directory without a cluster, and so without settings.
+	if err := decode(c.command(ctx, "settings", "-o", "json"), &shown); err != nil && !strings.HasPrefix(err.Error(), "there is no cluster") {
 		return fmt.Errorf("cannot read proa's cluster %s, which `proa down --purge --name %[1]s` deletes: %w", c.Name, err)
 	}
 	c.settings = shown.Settings
@@ -91,11 +92,13 @@ func (h Host) find(ctx context.Context, name string) (*cluster, error) {
 		return nil, err
 	}
 	i := slices.IndexFunc(all, func(c *cluster) bool { return c.Name == translate.ProaName(name) })
-	if i < 0 {
-		return nil, fmt.Errorf("%w %q", errUnknown, name)
+	if i >= 0 {
+		if err := all[i].identify(ctx); err != nil {
+			return nil, err
+		}
 	}
-	if err := all[i].identify(ctx); err != nil {
-		return nil, err
+	if i < 0 || all[i].settings == nil {
+		return nil, fmt.Errorf("%w %q", errUnknown, name)
 	}
 	if all[i].kindName != name || name == "" {
 		return nil, fmt.Errorf("%w %q: %w %s", errUnknown, name, errForeign, all[i].Name)

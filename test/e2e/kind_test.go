@@ -24,6 +24,7 @@ nodes:
 networking: {podSubnet: 10.244.0.0/16}
 nodes: [{extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings: [{hostPort: 8002, containerPort: 80}]}]
 `)
+	l.must("mkdir -p /var/lib/proa.d/kind-kind; kind delete cluster") // as after a failed start
 	l.must("kind --wait 1m create cluster --config - <first.yaml; kind load image-archive busybox.tar --nodes kind-worker")
 	l.serveSite()
 	l.must("export KIND_CLUSTER_NAME=v1.2; kind create cluster --config second.yaml; cat busybox.tar | kind load image-archive /dev/stdin")

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -78,7 +79,10 @@ func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error)
 	}
 	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c), NodePorts: c.NodePorts.String()}
 	if c.IsIsolated() {
-		config.OnlyAPIAt = c.APIAddresses()
+		if len(c.APIAddresses()) > 1 { // pasta forwards a port from one address
+			return config, errors.New("--api-address: the API server of a rootless cluster listens at 127.0.0.1 or 0.0.0.0")
+		}
+		config.OnlyAPIAt = c.APIAddresses()[0]
 	}
 	if namespacesOf(c.Layout, config).Exist() {
 		return config, nil

@@ -29,8 +29,8 @@ type Config struct {
 	APIPort int `json:"apiPort"`
 	// NodePorts is FIRST-LAST. "" keeps the forwarded range, or selects the default.
 	NodePorts string `json:"nodePorts,omitempty"`
-	// OnlyAPIAt, if set, lists the host's addresses from which the API server's port, and no other, is forwarded.
-	OnlyAPIAt []string `json:"onlyAPIAt,omitempty"`
+	// OnlyAPIAt, if set, is the host's address from which the API server's port, and no other, is forwarded.
+	OnlyAPIAt string   `json:"onlyAPIAt,omitempty"`
 	User      int      `json:"user"` // the user's ID on the host
 	Lifetime  Lifetime `json:"lifetime"`
 	// Holder is the command line of the process that keeps the namespaces alive. It must call Hold with this

@@ -82,11 +82,8 @@ func (c Config) pastaArguments(pidFile string) []string {
 		tcp = fmt.Sprintf("%d,%s", c.APIPort, nodePorts)
 	}
 	ports := []string{"--tcp-ports", tcp, "--udp-ports", nodePorts}
-	if len(c.OnlyAPIAt) > 0 {
-		ports = []string{"--udp-ports", "none"}
-	}
-	for _, addr := range c.OnlyAPIAt {
-		ports = append(ports, "--tcp-ports", fmt.Sprintf("%s/%d", addr, c.APIPort))
+	if c.OnlyAPIAt != "" {
+		ports = []string{"--tcp-ports", fmt.Sprintf("%s/%d", c.OnlyAPIAt, c.APIPort), "--udp-ports", "none"}
 	}
 	return append(ports, "--config-net", "--quiet", "--no-map-gw", "--no-netns-quit", "--pid", pidFile,
 		"--tcp-ns", "none", "--udp-ns", "none", "--netns", networkNamespace)
