@@ -33,9 +33,7 @@ func (e *engine) networkPolicy(p *networkingv1.NetworkPolicy) (v verdict) {
 		}
 		v.add(e.blockedDNS(p.Namespace, selected.pods, severity)...)
 	}
-	for _, rule := range p.Spec.Ingress {
-		v.add(e.unmatchedPeers(p.Namespace, rule.From)...)
-	}
+	v.add(e.unmatchedClients(p)...)
 	for _, rule := range p.Spec.Egress {
 		v.add(e.unmatchedPeers(p.Namespace, rule.To)...)
 	}
@@ -74,7 +72,24 @@ func (e *engine) blockedDNS(namespace string, selected []*v1.Pod, severity expla
 	}}
 }
 
-// unmatchedPeers reports a NetworkPolicy rule whose peers match no pod or namespace.
+// unmatchedClients reports the ingress rules that match no peer. Alongside a rule that does, one for another namespace
+// is only a note: charts often admit a monitoring system that need not be installed.
+func (e *engine) unmatchedClients(p *networkingv1.NetworkPolicy) (found []finding) {
+	admits := slices.ContainsFunc(p.Spec.Ingress, func(r networkingv1.NetworkPolicyIngressRule) bool {
+		return len(e.unmatchedPeers(p.Namespace, r.From)) == 0
+	})
+	for _, rule := range p.Spec.Ingress {
+		for i, f := range e.unmatchedPeers(p.Namespace, rule.From) {
+			if admits && rule.From[i].NamespaceSelector != nil {
+				f.Severity = explain.Info
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// unmatchedPeers reports a NetworkPolicy rule whose peers match no pod or namespace, with one finding per peer.
 func (e *engine) unmatchedPeers(namespace string, peers []networkingv1.NetworkPolicyPeer) (found []finding) {
 	for _, peer := range peers {
 		var f finding

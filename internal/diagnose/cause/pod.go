@@ -149,6 +149,8 @@ func (e *engine) ownFindings(report explain.Report) []finding {
 		switch f := &found[i]; {
 		case f.Reason == explain.Unschedulable:
 			e.compareWithNodes(p, f)
+		case f.Reason == explain.ImagePull:
+			f.Because = lines(f.Because, e.unusablePullSecrets(p))
 		case f.Reason == explain.OOMKilled:
 			f.Because = lines(f.Because, e.defaultedLimit(p, f.Subject))
 		case f.Reason == explain.Finalizer && p.DeletionTimestamp != nil:

@@ -73,7 +73,7 @@ func (e *engine) compareWithNodes(p *v1.Pod, f *finding) {
 		// them from the scheduler's message before looking up advice for it.
 		f.Remedy = explain.Advice(strings.NewReplacer("untolerated taint", "", "node affinity/selector", "", "unschedulable", "").Replace(f.Because))
 		e.nameRivals(p, open, f)
-		f.Because = lines(f.Because, e.pinnedVolumes(p, open))
+		f.Because = lines(f.Because, e.pinnedVolumes(p, open), e.unmetTopology(p, open))
 	}
 	if taints := blockingTaints(&p.Spec, eligible); taints != "" {
 		f.Because = lines(f.Because, "the pod does not tolerate "+taints)
@@ -118,6 +118,30 @@ func describeTerms(selector *v1.NodeSelector) (text string, keys []string) {
 		terms = append(terms, strings.Join(parts, " and "))
 	}
 	return strings.Join(terms, ", or "), keys
+}
+
+// unmetTopology describes the topology keys that none of the nodes has, and pod affinity that selects no pod.
+func (e *engine) unmetTopology(p *v1.Pod, open []*v1.Node) (text string) {
+	var keys []string
+	for _, c := range p.Spec.TopologySpreadConstraints {
+		if c.WhenUnsatisfiable == v1.DoNotSchedule {
+			keys = append(keys, c.TopologyKey)
+		}
+	}
+	if a := p.Spec.Affinity; a != nil && a.PodAffinity != nil {
+		for _, t := range a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+			keys = append(keys, t.TopologyKey)
+			if s := selectorOf(t.LabelSelector); len(t.Namespaces) == 0 && t.NamespaceSelector == nil && e.selectPods(p.Namespace, s).nothing {
+				text = lines(text, e.selectsNothing(p.Namespace, s, "").Because)
+			}
+		}
+	}
+	for _, key := range keys {
+		if !slices.ContainsFunc(open, func(n *v1.Node) bool { return labels.Set(n.Labels).Has(key) }) {
+			text = lines(text, "no eligible node has the label "+key)
+		}
+	}
+	return text
 }
 
 // pinnedVolumes describes the pod's volumes that none of the nodes can use.

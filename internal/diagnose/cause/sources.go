@@ -73,6 +73,22 @@ func (e *engine) similarKeys(s explain.Source) []string {
 	})
 }
 
+// unusablePullSecrets describes the pod's imagePullSecrets that the node ignores. Some registries report a private image
+// as not found, so this matters for any failed pull.
+func (e *engine) unusablePullSecrets(p *v1.Pod) (text string) {
+	for _, ref := range p.Spec.ImagePullSecrets {
+		found, known := secrets.read(e, p.Namespace, indexKey{name: ref.Name}, false)
+		keys := e.keys(secrets.ref(p.Namespace, ref.Name))
+		switch {
+		case known && len(found) == 0:
+			text = lines(text, "its pull secret "+ref.Name+" does not exist", secrets.missing(e, p.Namespace, ref.Name, "").Because)
+		case len(keys) > 0 && keys[v1.DockerConfigJsonKey].IsZero() && keys[v1.DockerConfigKey].IsZero():
+			text = lines(text, "its pull secret "+ref.Name+" has no key "+v1.DockerConfigJsonKey)
+		}
+	}
+	return text
+}
+
 // misspeltKeys reports an envFrom source that almost has a variable which the container's log misses.
 func (e *engine) misspeltKeys(p *v1.Pod, container, log string) (found []finding) {
 	for _, s := range copiedAtStart(p, container) {

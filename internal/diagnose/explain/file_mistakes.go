@@ -68,7 +68,7 @@ func ownerMistake(p *v1.Pod, c *v1.Container, file string) string {
 	case user == 0 || strings.HasPrefix(file, "/proc/") || strings.HasPrefix(file, "/sys/"):
 		return ""
 	case volume == nil:
-		return fmt.Sprintf("it runs as user %d, whom the image denies %s: set runAsUser to the user that the image expects, or mount an emptyDir where it writes", user, file)
+		return fmt.Sprintf("it runs as user %d, who has no access to %s in the image: set runAsUser to the user that the image expects, or mount an emptyDir where it writes", user, file)
 	case isProjected(volume):
 		return fmt.Sprintf("it runs as user %d, and the files of volume %s belong to root: set the pod's fsGroup, or a wider defaultMode", user, volume.Name)
 	default: // fsGroup has no effect on some volume types, nor on files that an init container has created

@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -105,6 +106,8 @@ func (a *Report) has(f Finding) bool {
 	return false
 }
 
+var futilePreemption = regexp.MustCompile(` preemption: 0/\d+ nodes are available:( \d+ (Preemption is not helpful for scheduling|No preemption victims found for incoming pod)[,.])+$`)
+
 // unscheduled explains a pod that is not bound to a node.
 func unscheduled(pod *v1.Pod, nodes []Node, now time.Time) []Finding {
 	c := condition(pod, v1.PodScheduled)
@@ -123,7 +126,7 @@ func unscheduled(pod *v1.Pod, nodes []Node, now time.Time) []Finding {
 		return []Finding{f}
 	}
 	// The scheduler, like upstream's, ends some messages with a meaningless "not found".
-	f.Because, f.Since = strings.Replace(c.Message, ". not found", ".", 1), c.LastTransitionTime.Time
+	f.Because, f.Since = futilePreemption.ReplaceAllString(strings.Replace(c.Message, ". not found", ".", 1), ""), c.LastTransitionTime.Time
 	if len(pod.Spec.SchedulingGates) > 0 {
 		f.Reason, f.Severity = SchedulingGated, Info
 		var names []string
@@ -147,6 +150,9 @@ func ended(pod *v1.Pod) []Finding {
 		return nil
 	}
 	f := Finding{Reason: cmp.Or(pod.Status.Reason, Ended), What: "has " + strings.ToLower(string(pod.Status.Phase)), Because: joinReason(pod.Status.Reason, pod.Status.Message)}
+	if pod.Status.Reason == "Evicted" {
+		f.What = "was evicted"
+	}
 	if pod.Status.Phase == v1.PodSucceeded || pod.DeletionTimestamp != nil {
 		f.Severity = Info
 	}

@@ -118,7 +118,7 @@ func (f Finding) write(w io.Writer, s Style, now time.Time, namespace string) {
 		times = append(times, "since "+Duration(now.Sub(f.Since))+" ago")
 	}
 	if f.Severity == Error && !f.Until.IsZero() { // Since is only the start of this back-off
-		times = []string{"back-off, next attempt in " + Duration(f.Until.Sub(now))}
+		times = []string{"back-off, next attempt in " + Duration(max(f.Until.Sub(now), time.Second))}
 	}
 	if len(times) > 0 {
 		line += s.paint(dim, " ("+strings.Join(times, ", ")+")")

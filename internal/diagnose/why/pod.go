@@ -68,9 +68,9 @@ func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report
 	if len(current.Observed.Observations) > 0 { // the API server responds, and these mean nothing without its objects
 		timeout = readTimeout
 	}
-	ctx, cancel = context.WithTimeout(ctx, timeout)
+	bounded, cancel = context.WithTimeout(ctx, timeout) // only for discovery: each later read has its own
 	defer cancel()
-	if s, err := newSession(ctx, a); err == nil {
+	if s, err := newSession(bounded, a); err == nil {
 		current.Pod.SetGroupVersionKind(v1.SchemeGroupVersion.WithKind("Pod"))
 		current.Findings, _ = settle(ctx, s, func(snapshot *cause.Snapshot) ([]explain.Finding, cause.Needs) { return cause.Pod(snapshot, current) })
 	}

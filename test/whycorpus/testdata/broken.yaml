@@ -83,14 +83,14 @@ cases:
 - name: service-link
   objects:
   - *service
-  - {<<: *deployment, spec: {selector: *select, template: {metadata: *meta, spec: {containers: [{<<: *sh, args: ['sleep ${APP_PORT:-1}']}]}}}}
+  - {<<: *deployment, spec: {selector: *select, template: {metadata: *meta, spec: {containers: [{<<: *sh, args: ['sleep $APP_PORT']}]}}}}
   cause: 'tcp://'
   advice: 'enableServiceLinks'
 - name: pull-secret-missing
   objects:
   - {<<: *pod, spec: {imagePullSecrets: [{name: regcred}], containers: [{<<: *idle, image: "team/private:1"}]}}
-  cause: 'cannot pull team/private:1'
-  advice: 'regcred'
+  cause: 'cannot pull team/private:1.*pull secret regcred does not exist'
+  advice: 'check the name'
 
 # Commands
 - name: split-script
@@ -236,7 +236,8 @@ cases:
   advice: 'scheme to HTTP$'
 - name: probe-needs-login
   objects:
-  - {<<: *pod, spec: {containers: [{<<: *sh, args: ['echo /:u:p >/etc/httpd.conf; httpd -f -p 80'], readinessProbe: {periodSeconds: 3, httpGet: {port: 80}}}]}}
+  - {<<: *config, data: {nginx.conf: "pid /tmp/pid; events {} http { server { return 401; } }"}}
+  - {<<: *pod, spec: {volumes: [*configVolume], containers: [{<<: *nginx, volumeMounts: [{name: v, mountPath: /etc/nginx}], readinessProbe: {periodSeconds: 3, httpGet: {port: 80}}}]}}
   cause: '401'
   advice: 'no credentials'
 - name: probe-no-curl
@@ -248,7 +249,7 @@ cases:
 - name: probe-one-string
   objects:
   - {<<: *pod, spec: {containers: [{<<: *web, readinessProbe: {periodSeconds: 3, exec: {command: [cat /etc/passwd]}}}]}}
-  cause: 'not found'
+  cause: 'cat /etc/passwd: no such file'
   advice: 'separate list item'
 - name: probe-timeout
   objects:

@@ -71,3 +71,9 @@ a TLS Secret without a certificate:
 a backend with the targetPort:
   objects: [{<<: *ingress, spec: {defaultBackend: {service: {name: s, port: {number: 8080}}}}}, *service, *pod]
   want: ['error ingress/i refers to port 8080']
+the only clients do not exist:
+  objects: [{<<: *policy, spec: {ingress: [&monitoring {from: [{namespaceSelector: *select}]}]}}, *pod]
+  want: ['warning .*no namespace matches']
+optional clients do not exist:
+  objects: [{<<: *policy, spec: {ingress: [*monitoring, {from: [{podSelector: {}}]}]}}, *pod]
+  want: ['info .*no namespace matches']

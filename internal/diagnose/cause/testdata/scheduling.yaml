@@ -42,3 +42,6 @@ an unready pod blocks a drain:
 a bare pod needs force:
   objects: [*cordoned, *pod]
   want: ['warning node/one is cordoned', 'info .*--force.*pod/p']
+affinity to nothing:
+  objects: [{<<: *new, spec: {affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: zone, labelSelector: {matchLabels: {app: db}}}]}}}}, *node]
+  want: ['error .*matches "app=db".*has the label zone']

@@ -47,3 +47,7 @@ a key in the wrong case:
   objects: [{<<: *crashed, spec: *configured}, *node, *config]
   log: 'LOG_MODE is required'
   want: ['error configmap/knobs has no key LOG_MODE', 'error pod/p terminated']
+unusable pull secrets:
+  objects: [{<<: *starting, spec: {<<: *spec, imagePullSecrets: [{name: knobs}, {name: regcred}]}}, *node, *secret]
+  node: {waits: [{subject: c, reason: PullFailed}]}
+  want: ['error .*knobs has no key .dockerconfigjson.*regcred does not exist']
