@@ -77,15 +77,17 @@ func (t trial) check() {
 	}
 }
 
-// checkHealthy watches a setup until every grace period of a finding has passed.
+// checkHealthy watches a setup until nothing is in progress, and then for longer than a finding's grace period.
 func (t trial) checkHealthy() {
-	for end := time.Now().Add(3 * explain.Patience); time.Now().Before(end); time.Sleep(interval) {
-		found, err := t.ask()
-		if must(t.T, err); hasProblem(found) {
+	quiet := func(found []explain.Finding) bool {
+		if hasProblem(found) {
 			t.Fatal("a healthy setup raises a problem:\n" + render(found))
 		}
+		return len(found) == 0
 	}
-	t.await("nothing is in progress", func(found []explain.Finding) bool { return len(found) == 0 })
+	t.await("nothing is in progress", quiet)
+	end := time.Now().Add(2 * explain.Patience)
+	t.await("it stays quiet", func(found []explain.Finding) bool { return quiet(found) && time.Now().After(end) })
 }
 
 func hasProblem(found []explain.Finding) bool {

@@ -116,6 +116,9 @@ func (e *engine) reportedMissing(k kind[Resource], namespace, name, field string
 	if slices.ContainsFunc(k.hints(e, namespace), func(o Resource) bool { return o.GetName() == name }) {
 		return retrying(k.ref(namespace, name), "exists now")
 	}
+	if k == serviceAccounts && name == "default" || k == configMaps && name == "kube-root-ca.crt" {
+		return retrying(k.ref(namespace, name), "has not been created by its controller yet")
+	}
 	return k.missing(e, namespace, name, field)
 }
 

@@ -70,15 +70,34 @@ func (e *engine) healthyPod(p *v1.Pod) verdict {
 	if found := explain.LostFiles(p, lost); len(found) > 0 {
 		return verdict{state: podState(p), findings: found}
 	}
+	if finished(p) {
+		return verdict{podState(p), e.podNotes(p)}
+	}
 	return verdict{"is healthy", e.podNotes(p)}
 }
 
 // podNotes returns what may surprise the owner of a healthy pod.
 func (e *engine) podNotes(p *v1.Pod) []finding {
-	if e.surveying || finished(p) {
+	if finished(p) {
+		return e.quietEviction(p)
+	}
+	if e.surveying {
 		return nil
 	}
 	return slices.Concat(e.staleSources(p, explain.Info), resolverNote(p), e.blockedDNS(p.Namespace, []*v1.Pod{p}, explain.Info))
+}
+
+// quietEviction reports an evicted pod whose containers exited with code 0, so that its status shows only success.
+func (e *engine) quietEviction(p *v1.Pod) []finding {
+	if p.Spec.RestartPolicy != v1.RestartPolicyAlways {
+		return nil
+	}
+	message := e.lastWarning(p, time.Time{}, explain.Evicted)
+	if message == "" {
+		return nil
+	}
+	message = explain.Evicted + ": " + message
+	return []finding{{Reason: explain.Evicted, Severity: explain.Error, What: "was evicted", Because: message, Remedy: explain.Advice(message)}}
 }
 
 func finished(p *v1.Pod) bool {

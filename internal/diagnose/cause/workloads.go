@@ -108,7 +108,7 @@ func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict
 // recentEviction reports an evicted pod until its replacement has outlived it. The pods must be sorted newest first.
 func (e *engine) recentEviction(owned []*v1.Pod) []finding {
 	i := slices.IndexFunc(owned, finished)
-	if i < 1 || owned[i].Status.Reason != "Evicted" {
+	if i < 1 || owned[i].Status.Reason != explain.Evicted && len(e.quietEviction(owned[i])) == 0 {
 		return nil
 	}
 	replaced := created(owned[0])

@@ -37,6 +37,7 @@ const (
 	Crash           = "Crash"
 	DoesNotFit      = "DoesNotFit"
 	Ended           = "Ended"
+	Evicted         = "Evicted"
 	Finalizer       = "Finalizer"
 	ImagePull       = "ImagePull"
 	InitRunning     = "InitRunning"

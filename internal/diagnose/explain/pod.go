@@ -150,7 +150,7 @@ func ended(pod *v1.Pod) []Finding {
 		return nil
 	}
 	f := Finding{Reason: cmp.Or(pod.Status.Reason, Ended), What: "has " + strings.ToLower(string(pod.Status.Phase)), Because: joinReason(pod.Status.Reason, pod.Status.Message)}
-	if pod.Status.Reason == "Evicted" {
+	if pod.Status.Reason == Evicted {
 		f.What = "was evicted"
 	}
 	if pod.Status.Phase == v1.PodSucceeded || pod.DeletionTimestamp != nil {

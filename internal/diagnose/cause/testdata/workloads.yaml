@@ -59,3 +59,10 @@ an autoscaler without requests:
 a binding without a role:
   objects: [{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: b}, roleRef: {kind: Role, name: r}}]
   want: ['warning role/r does not exist']
+a new namespace:
+  objects: [{<<: *replicaSet, status: {conditions: [{type: ReplicaFailure, reason: FailedCreate, message: 'serviceaccount "default" not found'}]}}]
+  want: ['progress serviceaccount/default .*-> $']
+an evicted pod that exited with code 0:
+  objects: [*replicaSet, {<<: *replica, spec: {restartPolicy: Always}, status: {phase: Succeeded}}, {<<: *pod, metadata: {<<: *owned, name: next, creationTimestamp: "2030-01-01T11:50:00Z"}},
+    {apiVersion: v1, kind: Event, involvedObject: {uid: p}, reason: Evicted, message: Usage exceeds the limit}]
+  want: ['error pod/p was evicted.*raise that limit']
