@@ -235,7 +235,7 @@ func TestPage(t *testing.T) {
 		}
 		p.read("affects deployment/shop in default")
 		p.see("!document.querySelector('.troubles').textContent.includes('replicaset/')")
-		p.see("document.querySelector('[aria-label=Services] .state.bad')")
+		p.see("(list => (list.scrollIntoView(), list.querySelector('.state.bad')))(document.querySelector('[aria-label=Services]'))")
 		p.click(`.troubles a[href="#/ingresses/default/shop"]`)
 		p.see("document.querySelector('[aria-label=Why]')?.textContent.includes('proa up --addons ingress')")
 	})
