@@ -111,6 +111,12 @@ func (e *engine) blameService(s *suspect, p *v1.Pod, service *v1.Service) {
 	}
 	root := found[0]
 	s.Because, s.Remedy = lines(s.Because, root.Object.From(p.Namespace)+" "+root.What), root.Remedy
+	if root.IsSymptom() || !isError(root) { // it is listed after this finding, or not at all
+		s.Because = lines(s.Because, root.Because)
+		if n := len(root.Log); n > 0 {
+			s.Because += "\nits log ends with: " + root.Log[n-1]
+		}
+	}
 	switch s.roots = onlyErrors(found); {
 	case root.Severity == explain.Progress:
 		s.Severity, s.Remedy = explain.Progress, ""
