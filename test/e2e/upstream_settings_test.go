@@ -139,7 +139,7 @@ func (s configured) corefile() {
 		s.contains(s.resolve(pod, "a", "static.cluster.local"), "192.0.2.7")
 		s.until("the stub domain resolves in "+pod, func() bool { return strings.Contains(s.resolve(pod, "a", "a.stub.cluster.local"), "192.0.2.53") })
 	}
-	s.contains(s.do("logs"), "A IN a.stub.cluster.local.")
+	s.contains(tail(filepath.Join(s.cluster.Data, "log", "proa.log"), 1000), "A IN a.stub.cluster.local.")
 }
 
 func (s configured) corefileForCoreDNS() {

@@ -64,12 +64,21 @@ func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose fun
 // Service leaks a port and later allocates it again, Repairer can then tell that the new allocation is not the leak.
 func uniqueOwner(owner string) string { return fmt.Sprintf("%s %x", owner, rand.Uint32()) }
 
-// randomFree returns a random unused port, 0 if there is none.
+// randomFree returns a random unused port, 0 if there is none. As upstream, it takes the lowest 16 to 128 ports last, which
+// keeps them for Services that name their ports (KEP-3668), and a wide range away from ports such as 22.
 func (p *Ports) randomFree(used map[int]string) int {
-	n := p.Last - p.First + 1
-	start := rand.IntN(n)
+	size := p.Last - p.First + 1
+	static := min(max(size/32, 16), 128, size)
+	if port := randomFreeFrom(p.First+static, size-static, used); port != 0 {
+		return port
+	}
+	return randomFreeFrom(p.First, static, used)
+}
+
+func randomFreeFrom(first, n int, used map[int]string) int {
+	start := rand.IntN(max(1, n))
 	for i := range n {
-		if port := p.First + (start+i)%n; used[port] == "" {
+		if port := first + (start+i)%n; used[port] == "" {
 			return port
 		}
 	}
