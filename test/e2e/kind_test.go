@@ -45,7 +45,7 @@ nodes: [{extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings
 
 func TestKindSettingsAndLifecycle(t *testing.T) {
 	l := newLaptop(t)
-	l.write("one/audit.yaml", "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, resources: [{resources: [services]}]}]}")
+	l.write("one/audit.yaml", "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, resources: [{resources: [services]}]}]")
 	l.write("kind.yaml", kindHeader+`
 featureGates: {SidecarContainers: true, InPlacePodVerticalScaling: true, ImageVolume: true, PodLevelResources: true}
 networking: {ipFamily: dual, apiServerAddress: `+l.host.Addr.String()+`, apiServerPort: 7443}
