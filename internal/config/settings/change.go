@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/proa-project/proa/internal/sys/advice"
@@ -15,13 +14,14 @@ type Change struct {
 	Allow func(from, to string, running bool) error
 }
 
-// fixed is the rule of a setting that is chosen when the cluster is created. The format takes the old and the new value.
-func fixed(format string) Change {
+// fixed is the rule of a setting that is chosen when the cluster is created. The format takes the old value, the new
+// one, and args.
+func fixed(format string, args ...any) Change {
 	return Change{Note: "fixed at creation", Allow: func(from, to string, _ bool) error {
 		if from == "" { // a node that has not finished joining
 			return nil
 		}
-		return fmt.Errorf(format, from, to)
+		return advice.Errorf(format, append([]any{from, to}, args...)...)
 	}}
 }
 

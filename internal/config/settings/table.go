@@ -8,6 +8,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/nodespec"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // MaxNodes limits the nodes on a host, including the server's.
@@ -108,7 +109,7 @@ func networkSettings(s *Settings) []Setting {
 		Help:   "API server port (default: the previous value, or 6443; a free port for a named cluster)",
 	}, {
 		Name: "cluster-cidr", value: one(&s.ClusterCIDRs, cidrs), For: servers, Storage: Recorded,
-		Change: fixed("--cluster-cidr " + rangeInUse + "; `proa pod-cidr add` adds a range"),
+		Change: fixed("--cluster-cidr "+rangeInUse+"; %[3]s adds a range", advice.Run("pod-cidr add")),
 		Help:   "pod CIDR of a new cluster; for dual-stack, an IPv4 and an IPv6 CIDR separated by a comma (default: 10.42.0.0/16, or the next free range)",
 	}, {
 		Name: "service-cidr", value: one(&s.ServiceCIDRs, cidrs), For: servers, Storage: Recorded,

@@ -90,7 +90,7 @@ func TestEntriesAreConsistent(t *testing.T) {
 }
 
 func TestInvalidValuesAreRejected(t *testing.T) {
-	invalid := []string{"--pod-mtu=0", "--pod-mtu=70000", "--pod-mtu=big", "--pod-encryption=yes", "--max-pods=4294967297", "--from=", "--node-ip=host", "--nodes=0"}
+	invalid := []string{"--pod-mtu=0", "--pod-mtu=70000", "--pod-mtu=big", "--pod-encryption=yes", "--max-pods=4294967297", "--from=", "--node-ip=host", "--node-ip=224.0.0.1", "--nodes=0"}
 	for _, s := range All() {
 		if s.value.name == "int" || s.value.name == "duration" {
 			invalid = append(invalid, "--"+s.Name+"=-1", "--"+s.Name+"=-1s", "--"+s.Name+"=99999999999999999999")

@@ -54,9 +54,9 @@ var (
 		return endpoint, nil
 	}}
 
-	address = typeOf[netip.Addr]{syntax: syntax{name: "Addr"}, parse: func(text string) (a netip.Addr, err error) {
-		if a.UnmarshalText([]byte(text)) != nil {
-			err = fmt.Errorf("%.60q is not an IP address", text)
+	address = typeOf[netip.Addr]{syntax: syntax{name: "ip"}, parse: func(text string) (a netip.Addr, err error) {
+		if a.UnmarshalText([]byte(text)) != nil || a.IsMulticast() {
+			err = fmt.Errorf("%.60q is not the IP address of a host", text)
 		}
 		return a, err
 	}}
