@@ -438,8 +438,8 @@ cases:
   - {<<: *policy, spec: {podSelector: {}, policyTypes: [Egress]}}
   - {<<: *pod, spec: {dnsConfig: {options: [{name: timeout, value: "1"}, {name: attempts, value: "1"}]}, containers: [{name: c, image: "curl:1", command: [curl, -sS, kubernetes.default.svc.cluster.local.]}]}}
   ask: 'pod/app'
-  cause: 'networkpolicy/app.*DNS'
-  advice: '.'
+  cause: 'blocks DNS.*NetworkPolicy NAMESPACE/app'
+  advice: 'port 53'
 - name: tls-secret-keys
   objects:
   - *pod
