@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 
@@ -50,7 +51,8 @@ func loadSpecs(l layout.Layout) (all specs, err error) {
 		return nil, fmt.Errorf("%s is corrupt: %w\nDelete it, and run `proa node start` for each node", specsPath(l), err)
 	}
 	for _, node := range host.LocalNodes(l) {
-		if name := filepath.Base(node.Data); all.index(name) < 0 && checkName(name) == nil {
+		// An unlisted directory with a dot is more likely a copy, such as east.old, than a node.
+		if name := filepath.Base(node.Data); all.index(name) < 0 && checkName(name) == nil && !strings.Contains(name, ".") {
 			all = append(all, spec{NodeSpec: control.NodeSpec{Name: name}, Stopped: true})
 		}
 	}
