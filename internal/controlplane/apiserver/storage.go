@@ -131,7 +131,7 @@ func (s *Server) addScales(all storageByVersion) {
 	}
 	for _, gvr := range scalable {
 		if store := s.stores[gvr.GroupResource().String()]; store != nil {
-			all.add(gvr.GroupVersion(), gvr.Resource+"/scale", subresource.NewScale(store.Store, gvr))
+			all.add(gvr.GroupVersion(), gvr.Resource+"/scale", subresource.NewScale(store.Store, gvr, store.Resource().CheckScale))
 		}
 	}
 }

@@ -15,3 +15,15 @@
 - versions: 1.34 1.35 1.36 1.37
   match: 'resource /api/v1 \{"name":"namespaces/finalize"'
   reason: proa also serves GET and PATCH of this subresource, and does not remove routes.
+- versions: 1.34 1.35 1.36
+  match: '^v1/Pod POST a with spec\.resources\S* = (\{}|–|\[]) \| \.status\.qosClass \| BestEffort \| Burstable$'
+  reason: Empty pod-level resources hid the containers' requests, a bug that 1.37 fixed. The class must match the one that the node agent enforces.
+- versions: 1.34 1.35 1.36
+  match: '^v1/Pod POST a/binding with target\.name = \S+ \| code 422, not 201'
+  reason: A binding to an invalid node name stored a pod that failed validation from then on.
+- versions: 1.34 1.35 1.36
+  match: '^omitted claim statuses: 2, .* \| \.status\.resourceClaimStatuses \| – '
+  reason: A status update that omits them keeps them, as in 1.37. Otherwise the controller would create the pod's claims again.
+- versions: "1.34"
+  match: '^v1/ServiceAccount PUT a with\S* secrets\[0].* \| \.metadata\.managedFields \| – '
+  reason: That release discarded all managed fields after an update in which a list entry lacked its key.

@@ -12,6 +12,7 @@ import (
 	resourcev1 "k8s.io/api/resource/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/validation"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -37,6 +38,7 @@ var rules = map[string]rule{
 	"csidriver-scheduling-required":      accepting[*storagev1.CSIDriver]("preventPodSchedulingIfMissing", ""),
 	"csinode-allocatable-mutable":        rejectingUpdate("", checkAllocatable),
 	"external-ips-deprecated":            notWarning[*v1.Service]("spec.externalIPs is deprecated"),
+	"generate-name-ignored":              both(rejecting(checkGenerateName[*v1.ReplicationController]), rejecting(checkGenerateName[*resourcev1.DeviceClass])),
 	"image-volumes":                      droppingFromPodSpecs(dropImageVolumes),
 	"init-resize-restart-rejected":       forPodSpecs(accepting[runtime.Object]("resizePolicy", "for non-sidecar initContainers")),
 	"job-resources-mutable":              rejectingUpdate("", checkJobResources),
@@ -48,6 +50,9 @@ var rules = map[string]rule{
 	"resize-pod-resources":               both(ignoringPodResize, rejectingUpdate("resize", checkPodResize)),
 	"resize-with-claims":                 rejectingUpdate("resize", checkResizeWithClaims),
 	"restart-all-containers":             forPodSpecs(rejecting(checkRestartActions)),
+	"scale-metadata-ignored":             withScaleMetadataCheck,
+	"selectors-see-sharing":              withoutSharingInSelectors,
+	"selinux-mount-option":               forPodSpecs(rejecting(checkSELinuxChangePolicy)),
 	"service-name-starts-with-digit":     both(rejecting(checkServiceName), rejecting(checkBackendNames)),
 	"slices-selected-by-pool":            withoutPoolSelector,
 	"static-suffix-reserved":             withoutReservedSuffix,
@@ -154,5 +159,20 @@ func withoutPoolSelector(r *resource.Resource) {
 func withoutReservedSuffix(r *resource.Resource) {
 	if r.GroupVersion == admissionregistrationv1.SchemeGroupVersion {
 		r.CheckName = nil
+	}
+}
+
+func checkGenerateName[T metav1.Object](obj T) field.ErrorList {
+	prefix := obj.GetGenerateName()
+	if prefix == "" {
+		return nil
+	}
+	return meta.Invalid(field.NewPath("metadata", "generateName"), prefix, validation.NameIsDNSSubdomain(prefix, true))
+}
+
+func withScaleMetadataCheck(r *resource.Resource) {
+	r.CheckScale = func(m *metav1.ObjectMeta) field.ErrorList {
+		path := field.NewPath("metadata")
+		return append(validation.ValidateObjectMeta(m, true, validation.NameIsDNSSubdomain, path), meta.Finalizers(path.Child("finalizers"), m.Finalizers)...)
 	}
 }

@@ -124,6 +124,14 @@ func checkRestartActions(obj runtime.Object) (errs field.ErrorList) {
 	return errs
 }
 
+func checkSELinuxChangePolicy(obj runtime.Object) field.ErrorList {
+	spec, path := podSpecOf(obj)
+	if c := spec.SecurityContext; c != nil && meta.Deref(c.SELinuxChangePolicy, "") == v1.SELinuxChangePolicyMountOption {
+		return meta.Supported(field.NewPath(path, "securityContext", "seLinuxChangePolicy"), *c.SELinuxChangePolicy, v1.SELinuxChangePolicyRecursive)
+	}
+	return nil
+}
+
 // withOptionalImageReference validates templates as if each image volume named an image. Ignoring the error would not
 // do, because an invalid volume makes its mounts invalid too.
 func withOptionalImageReference(r *resource.Resource) {

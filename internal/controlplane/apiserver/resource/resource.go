@@ -45,6 +45,9 @@ type Resource struct {
 	Warn      func(ctx context.Context, obj runtime.Object) []string        // returns the warnings for a new object; may be nil
 	CheckName func(name string, prefix bool) []string                       // validates metadata.name; if nil, a DNS subdomain is required
 
+	// CheckScale, if non-nil, validates the metadata of a Scale that is written to the scale subresource.
+	CheckScale func(scale *metav1.ObjectMeta) field.ErrorList
+
 	// StatusAtCreation preserves the client's status on create, as needed for Nodes. By default the status is cleared.
 	StatusAtCreation bool
 

@@ -26,6 +26,7 @@ import (
 type Scale struct {
 	store    *genericregistry.Store
 	resource schema.GroupVersionResource
+	check    func(*metav1.ObjectMeta) field.ErrorList
 }
 
 var (
@@ -34,9 +35,9 @@ var (
 	_ rest.TableConvertor           = Scale{}
 )
 
-// NewScale returns the scale subresource of the workloads in store.
-func NewScale(store *genericregistry.Store, r schema.GroupVersionResource) Scale {
-	return Scale{store, r}
+// NewScale returns the scale subresource of the workloads in store. check may be nil.
+func NewScale(store *genericregistry.Store, r schema.GroupVersionResource, check func(*metav1.ObjectMeta) field.ErrorList) Scale {
+	return Scale{store, r, check}
 }
 
 func (Scale) New() runtime.Object { return &autoscalingv1.Scale{} }
@@ -128,9 +129,12 @@ func (i scaleInfo) UpdatedObject(ctx context.Context, old runtime.Object) (runti
 	if !ok {
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("expected input object type to be Scale, but %T", changed))
 	}
-	if scale.Spec.Replicas < 0 {
-		return nil, apierrors.NewInvalid(schema.GroupKind{Group: "autoscaling", Kind: "Scale"}, scale.Name, field.ErrorList{
-			field.Invalid(field.NewPath("spec", "replicas"), scale.Spec.Replicas, "must be greater than or equal to 0")})
+	errs := column.NonNegative(field.NewPath("spec", "replicas"), scale.Spec.Replicas)
+	if i.s.check != nil {
+		errs = append(errs, i.s.check(&scale.ObjectMeta)...)
+	}
+	if len(errs) > 0 {
+		return nil, apierrors.NewInvalid(schema.GroupKind{Group: "autoscaling", Kind: "Scale"}, scale.Name, column.Summarize(errs))
 	}
 	if scale.UID != "" && scale.UID != m.GetUID() {
 		return nil, apierrors.NewConflict(schema.GroupResource{Group: gv.Group, Resource: i.s.resource.Resource + "/scale"}, i.name,

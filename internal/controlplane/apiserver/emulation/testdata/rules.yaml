@@ -161,6 +161,10 @@
   version: "1.35"
   want: ^201 \[]
   requests: [{send: "POST /api/v1/namespaces/default/services?dryRun=All", body: {metadata: {name: s}, spec: {ports: [port: 80], externalIPs: [192.0.2.1]}}}]
+- name: generate-name-ignored
+  version: "1.34"
+  want: ^422
+  requests: [{send: "POST /apis/resource.k8s.io/v1/deviceclasses?dryRun=All", body: {metadata: {name: c, generateName: A}}}]
 - name: image-volumes
   version: "1.34"
   want: '^201 .*"spec":{"containers"'
@@ -217,6 +221,10 @@
   - send: POST /api/v1/namespaces/default/pods
     body: {metadata: {name: claims}, spec: {resourceClaims: [{name: r, resourceClaimName: r}], containers: [{name: c, image: i, resources: {requests: {cpu: "1"}, claims: [name: r]}}]}}
   - {send: PATCH /api/v1/namespaces/default/pods/claims/resize application/strategic-merge-patch+json, body: {spec: {containers: *large}}}
+- name: omitted claim statuses
+  requests:
+  - {send: PATCH /api/v1/namespaces/default/pods/claims/status, body: {status: {resourceClaimStatuses: [name: r]}}}
+  - {send: PATCH /api/v1/namespaces/default/pods/claims/status, body: {status: {resourceClaimStatuses: null}}}
 - name: restart-all-containers
   version: "1.35"
   want: ^422
@@ -225,6 +233,22 @@
     body: {metadata: {name: p}, spec: {containers: *containers, initContainers: [{name: side, image: i, restartPolicy: Always, restartPolicyRules: [*restart]}]}}
   - send: POST /api/v1/namespaces/default/pods?dryRun=All
     body: {metadata: {name: p}, spec: {containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In}}]}]}}
+- name: scale-metadata-ignored
+  version: "1.36"
+  want: ^422
+  requests:
+  - {send: POST /api/v1/namespaces/default/replicationcontrollers, body: {metadata: {name: scaled}, spec: {template: {metadata: {labels: {a: b}}, spec: {containers: *containers}}}}}
+  - {send: PUT /api/v1/namespaces/default/replicationcontrollers/scaled/scale, body: {metadata: {name: scaled, labels: {"!": a}}}}
+- name: selectors-see-sharing
+  version: "1.35"
+  want: ^422
+  requests:
+  - {send: "POST /apis/resource.k8s.io/v1/deviceclasses?dryRun=All", body: {metadata: {name: c}, spec: {selectors: [cel: {expression: device.allowMultipleAllocations}]}}}
+- name: selinux-mount-option
+  version: "1.36"
+  want: ^422
+  requests:
+  - {send: "POST /api/v1/namespaces/default/pods?dryRun=All", body: {metadata: {name: p}, spec: {containers: *containers, securityContext: {seLinuxChangePolicy: MountOption}}}}
 - name: service-name-starts-with-digit
   version: "1.35"
   want: ^422
