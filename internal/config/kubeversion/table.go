@@ -34,6 +34,7 @@ type Fact struct {
 	Subject        string
 	Since, Removed Minor // 0 if that is outside the served versions
 	Gates          []string
+	DroppedFrom    Minor
 	Defaulted      bool
 
 	on       Minor // when a gate became the default; 0 if it never did
@@ -79,6 +80,8 @@ func (f *Fact) set(attribute string) (err error) {
 		f.Since, err = ParseMinor(value)
 	case "removed":
 		f.Removed, err = ParseMinor(value)
+	case "dropped":
+		f.DroppedFrom, err = ParseMinor(value)
 	case "on":
 		if f.on = max(f.Since, Oldest); value != "" {
 			f.on, err = ParseMinor(value)

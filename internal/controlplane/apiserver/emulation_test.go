@@ -169,6 +169,8 @@ func TestComponentsNeedNotKnowTheVersion(t *testing.T) {
 	claims := as("pvc-protection-controller").CoreV1().PersistentVolumeClaims("default")
 	claim, err := claims.Get(ctx, "c", metav1.GetOptions{})
 	s.check(err)
+	claim, err = claims.UpdateStatus(ctx, claim, metav1.UpdateOptions{}) // stores the default phase
+	s.check(err)
 	claim.Status.Conditions = []corev1.PersistentVolumeClaimCondition{{Type: corev1.PersistentVolumeClaimUnused, Status: corev1.ConditionTrue}}
 	if got, err := claims.UpdateStatus(ctx, claim, metav1.UpdateOptions{}); err != nil || got.ResourceVersion != claim.ResourceVersion {
 		t.Errorf("an update of a dropped condition was stored: %v, %v", got, err)

@@ -27,3 +27,21 @@
 - versions: "1.34"
   match: '^v1/ServiceAccount PUT a with\S* secrets\[0].* \| \.metadata\.managedFields \| – '
   reason: That release discarded all managed fields after an update in which a list entry lacked its key.
+- versions: "1.34"
+  match: '/ResourceClaim PUT a/status with metadata\..* \| \.metadata\.managedFields'
+  reason: That release made the writer of a status a manager of metadata that it discarded.
+- versions: "1.34"
+  match: '/ResourceSlice \S+ a (without spec\.devices(\[0])?|with spec\.devices = \S+) \| \.metadata\.managedFields'
+  reason: That release's Go type encoded an empty list of devices, which therefore had a manager.
+- versions: "1.34"
+  match: '^proa responds to operator GET \S+/exec\S+ with 403 '
+  reason: Exec over WebSocket needs the create verb in every version. Before 1.35, permission to read was enough to run commands.
+- versions: "1.34"
+  match: '^only proa allows: node (create|patch|update) events\.events\.k8s\.io '
+  reason: The node authorizer is the latest one. These are the Events that nodes may write through the core group in every version.
+- versions: "1.35"
+  match: '^proa lacks v[23] field \S+\.(PodSpec\.workloadRef|WorkloadReference\.\w+)$'
+  reason: An alpha field that was off, and that the next release removed from the Go types.
+- versions: "1.36"
+  match: '^proa lacks v[23] field \S+\.(NodeAllocatableResourceClaimStatus\.resources|Device\.nodeAllocatableResourceMappings|NodeAllocatableResourceMapping\.\w+)$'
+  reason: Likewise.

@@ -36,6 +36,9 @@ func New(api kubeversion.API) *Emulator {
 			e.unknown.names = append(e.unknown.names, f.Subject)
 			continue
 		}
+		if api.Minor() < f.DroppedFrom {
+			continue
+		}
 		gate := f.Gates[0]
 		if e.gated[gate] == nil {
 			e.gated[gate] = &fieldSet{}

@@ -97,6 +97,10 @@ func drop[T runtime.Object](r *resource.Resource, remove func(obj, old T) bool) 
 	aroundPrepare(r, func(ctx context.Context, w write[T], latest func()) {
 		// A controller's copy of a stored template must equal it, or the controller would create copies forever.
 		isCopy := w.isCreate && isFromComponent(ctx) && metav1.GetControllerOfNoCopy(any(w.obj).(metav1.Object)) != nil
+		if r.Kind == "ResourceSlice" { // upstream counts dropped fields toward its generation
+			latest()
+			latest = func() {}
+		}
 		removed := !isCopy && remove(w.obj, w.old)
 		if latest(); removed && !w.isCreate && isFromComponent(ctx) {
 			skipEmptyUpdate(any(w.obj).(metav1.Object), any(w.old).(metav1.Object))

@@ -29,35 +29,38 @@ const hostBits = "bits set beyond the prefix length"
 
 // rules has a rule for each row of that kind in the table, and testdata/rules.yaml has a request that shows it.
 var rules = map[string]rule{
-	"allocation-tolerations-validated":   accepting[*resourcev1.ResourceClaim](`^status\..*\.tolerations`, ""),
-	"autoscaler-generation":              withoutAutoscalerGeneration,
-	"autoscaler-scales-to-zero":          rejecting(checkMinReplicas),
-	"cidr-host-bits-rejected":            both(accepting[*networkingv1.NetworkPolicy]("", hostBits), accepting[*v1.Service]("", hostBits)),
-	"claim-unused-condition":             withoutUnusedCondition,
-	"container-restart-rules":            droppingFromPodSpecs(dropRestartRules),
-	"csidriver-scheduling-required":      accepting[*storagev1.CSIDriver]("preventPodSchedulingIfMissing", ""),
-	"csinode-allocatable-mutable":        rejectingUpdate("", checkAllocatable),
-	"external-ips-deprecated":            notWarning[*v1.Service]("spec.externalIPs is deprecated"),
-	"generate-name-ignored":              both(rejecting(checkGenerateName[*v1.ReplicationController]), rejecting(checkGenerateName[*resourcev1.DeviceClass])),
-	"image-volumes":                      droppingFromPodSpecs(dropImageVolumes),
-	"init-resize-restart-rejected":       forPodSpecs(accepting[runtime.Object]("resizePolicy", "for non-sidecar initContainers")),
-	"job-resources-mutable":              rejectingUpdate("", checkJobResources),
-	"job-scheduling-mutable-after-start": rejectingUpdate("", checkStartedJob),
-	"nomination-of-bound-pod-rejected":   accepting[*v1.Pod]("nominatedNodeName", "already bound"),
-	"pod-limits-from-containers":         withOlderPodResourceDefaults,
-	"prefer-close-deprecated":            notWarning[*v1.Service](`"PreferClose" is deprecated`),
-	"resize-init-containers":             rejectingUpdate("resize", checkInitResize),
-	"resize-pod-resources":               both(ignoringPodResize, rejectingUpdate("resize", checkPodResize)),
-	"resize-with-claims":                 rejectingUpdate("resize", checkResizeWithClaims),
-	"restart-all-containers":             forPodSpecs(rejecting(checkRestartActions)),
-	"scale-metadata-ignored":             withScaleMetadataCheck,
-	"selectors-see-sharing":              withoutSharingInSelectors,
-	"selinux-mount-option":               forPodSpecs(rejecting(checkSELinuxChangePolicy)),
-	"service-name-starts-with-digit":     both(rejecting(checkServiceName), rejecting(checkBackendNames)),
-	"slices-selected-by-pool":            withoutPoolSelector,
-	"static-suffix-reserved":             withoutReservedSuffix,
-	"status-uid-32-bits":                 rejecting(checkReportedUIDs),
-	"template-image-reference-required":  forPodSpecs(withOptionalImageReference),
+	"allocation-tolerations-validated":     accepting[*resourcev1.ResourceClaim](`^status\..*\.tolerations`, ""),
+	"autoscaler-generation":                withoutAutoscalerGeneration,
+	"autoscaler-scales-to-zero":            rejecting(checkMinReplicas),
+	"cidr-host-bits-rejected":              both(accepting[*networkingv1.NetworkPolicy]("", hostBits), accepting[*v1.Service]("", hostBits)),
+	"claim-unused-condition":               withoutUnusedCondition,
+	"container-restart-rules":              droppingFromPodSpecs(dropRestartRules),
+	"csidriver-scheduling-required":        accepting[*storagev1.CSIDriver]("preventPodSchedulingIfMissing", ""),
+	"csinode-allocatable-mutable":          rejectingUpdate("", checkAllocatable),
+	"external-ips-deprecated":              notWarning[*v1.Service]("spec.externalIPs is deprecated"),
+	"generate-name-ignored":                both(rejecting(checkGenerateName[*v1.ReplicationController]), rejecting(checkGenerateName[*resourcev1.DeviceClass])),
+	"image-volumes":                        droppingFromPodSpecs(dropImageVolumes),
+	"init-resize-restart-rejected":         forPodSpecs(accepting[runtime.Object]("resizePolicy", "for non-sidecar initContainers")),
+	"job-resources-mutable":                rejectingUpdate("", checkJobResources),
+	"job-scheduling-mutable-after-start":   rejectingUpdate("", checkStartedJob),
+	"job-updates-validated-less":           both(validatingJobsAsNew, rejectingUpdate("", checkNewGenerateName[*batchv1.Job])),
+	"networkpolicy-updates-validated-less": rejectingUpdate("", checkNewGenerateName[*networkingv1.NetworkPolicy]),
+	"nomination-of-bound-pod-rejected":     accepting[*v1.Pod]("nominatedNodeName", "already bound"),
+	"pod-limits-from-containers":           withOlderPodResourceDefaults,
+	"prefer-close-deprecated":              notWarning[*v1.Service](`"PreferClose" is deprecated`),
+	"resize-init-containers":               rejectingUpdate("resize", checkInitResize),
+	"resize-pod-resources":                 both(ignoringPodResize, rejectingUpdate("resize", checkPodResize)),
+	"resize-with-claims":                   rejectingUpdate("resize", checkResizeWithClaims),
+	"restart-all-containers":               forPodSpecs(rejecting(checkRestartActions)),
+	"scale-metadata-ignored":               withScaleMetadataCheck,
+	"selectors-see-sharing":                withoutSharingInSelectors,
+	"selinux-mount-option":                 forPodSpecs(rejecting(checkSELinuxChangePolicy)),
+	"service-name-starts-with-digit":       both(rejecting(checkServiceName), rejecting(checkBackendNames)),
+	"servicecidr-status-protected":         withWritableServiceCIDRStatus,
+	"slices-selected-by-pool":              withoutPoolSelector,
+	"static-suffix-reserved":               withoutReservedSuffix,
+	"status-uid-32-bits":                   rejecting(checkReportedUIDs),
+	"template-image-reference-required":    forPodSpecs(withOptionalImageReference),
 }
 
 func withoutAutoscalerGeneration(r *resource.Resource) {
@@ -104,10 +107,24 @@ func splitResources(j *batchv1.Job) (rest *v1.PodTemplateSpec, resources []v1.Re
 	return rest, resources
 }
 
+// checkJobResources rejects changes to resources and to the metadata that the same gate made mutable.
 func checkJobResources(j, old *batchv1.Job) field.ErrorList {
 	_, now := splitResources(j)
 	_, before := splitResources(old)
-	return meta.Unchanged(field.NewPath("spec", "template"), now, before)
+	path, allowed := field.NewPath("spec", "template"), old.Spec.Template.ObjectMeta
+	allowed.Labels, allowed.Annotations = j.Spec.Template.Labels, j.Spec.Template.Annotations
+	return append(meta.Unchanged(path, now, before), meta.Unchanged(path, j.Spec.Template.ObjectMeta, allowed)...)
+}
+
+// validatingJobsAsNew keeps updates from removing the generated labels.
+func validatingJobsAsNew(r *resource.Resource) {
+	check := r.Check
+	rejectingUpdate("", func(j, old *batchv1.Job) field.ErrorList {
+		if len(check(context.Background(), old)) > 0 {
+			return nil
+		}
+		return check(context.Background(), j)
+	})(r)
 }
 
 func checkStartedJob(j, old *batchv1.Job) field.ErrorList {
@@ -168,6 +185,14 @@ func checkGenerateName[T metav1.Object](obj T) field.ErrorList {
 		return nil
 	}
 	return meta.Invalid(field.NewPath("metadata", "generateName"), prefix, validation.NameIsDNSSubdomain(prefix, true))
+}
+
+func checkNewGenerateName[T metav1.Object](obj, _ T) field.ErrorList { return checkGenerateName(obj) }
+
+func withWritableServiceCIDRStatus(r *resource.Resource) {
+	if is[*networkingv1.ServiceCIDR](r) {
+		r.StatusAtCreation, r.Reset = true, nil
+	}
 }
 
 func withScaleMetadataCheck(r *resource.Resource) {

@@ -190,6 +190,16 @@
   requests:
   - {send: PATCH /apis/batch/v1/namespaces/default/jobs/held/status, body: {status: {startTime: "2026-01-01T00:00:00Z", conditions: [{type: Suspended, status: "True"}]}}}
   - {send: PATCH /apis/batch/v1/namespaces/default/jobs/held, body: {spec: {template: {spec: {nodeSelector: {a: c}}}}}}
+- name: job-updates-validated-less
+  version: "1.36"
+  want: ^422
+  requests: [{send: PATCH /apis/batch/v1/namespaces/default/jobs/held, body: {spec: {template: {metadata: {labels: {job-name: null}}}}}}]
+- name: networkpolicy-updates-validated-less
+  version: "1.35"
+  want: ^422
+  requests:
+  - {send: POST /apis/networking.k8s.io/v1/namespaces/default/networkpolicies, body: {metadata: {name: renamed}}}
+  - {send: PATCH /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/renamed, body: {metadata: {generateName: A}}}
 - name: pod-limits-from-containers
   version: "1.36"
   want: Burstable
@@ -255,6 +265,12 @@
   requests:
   - {send: "POST /apis/networking.k8s.io/v1/namespaces/default/ingresses?dryRun=All", body: {metadata: {name: i}, spec: {defaultBackend: {service: {name: 1a, port: {number: 80}}}}}}
   - {send: "POST /api/v1/namespaces/default/services?dryRun=All", body: {metadata: {name: 1a}, spec: {ports: [port: 80]}}}
+- name: servicecidr-status-protected
+  version: "1.35"
+  want: '"reason":"Given"'
+  requests:
+  - send: POST /apis/networking.k8s.io/v1/servicecidrs?dryRun=All
+    body: {metadata: {name: c}, spec: {cidrs: [10.98.0.0/24]}, status: {conditions: [{type: Ready, status: "True", reason: Given}]}}
 - name: slices-selected-by-pool
   version: "1.36"
   want: ^400
