@@ -24,9 +24,9 @@
 - versions: 1.34 1.35 1.36
   match: '^omitted claim statuses: 2, .* \| \.status\.resourceClaimStatuses \| – '
   reason: A status update that omits them keeps them, as in 1.37. Otherwise the controller would create the pod's claims again.
-- versions: "1.34"
+- versions: 1.34 1.35 1.36
   match: '^v1/ServiceAccount PUT a with\S* secrets\[0].* \| \.metadata\.managedFields \| – '
-  reason: That release discarded all managed fields after an update in which a list entry lacked its key.
+  reason: Those releases discarded all managed fields after an update in which a list entry lacked its key.
 - versions: "1.34"
   match: '/ResourceClaim PUT a/status with metadata\..* \| \.metadata\.managedFields'
   reason: That release made the writer of a status a manager of metadata that it discarded.
@@ -45,3 +45,12 @@
 - versions: "1.36"
   match: '^proa lacks v[23] field \S+\.(NodeAllocatableResourceClaimStatus\.resources|Device\.nodeAllocatableResourceMappings|NodeAllocatableResourceMapping\.\w+)$'
   reason: Likewise.
+- versions: "1.36"
+  match: '^v1/Pod PUT a/status with status\.nodeAllocatableResourceClaimStatuses.* \| \.metadata\.managedFields'
+  reason: This alpha field is dropped by both servers, but its manager is recorded, and its list type has changed since.
+- versions: 1.34 1.36
+  match: '/ResourceClaim POST a with spec\.devices\.constraints\[0]\.distinctAttribute = \S+ \| code 422, not 201'
+  reason: A malformed name is rejected. Those releases did not look at it if the constraint also had a matchAttribute.
+- versions: "1.35"
+  match: '^v1/Node PUT a/status with status\.declaredFeatures\[0] = '
+  reason: That release forgot to drop the field from status updates, and relied on kubelets not to send it. proa's node agent always sends it.

@@ -89,8 +89,8 @@
   version: "1.34"
   want: ^403 .*procMount
   requests:
-  - {send: POST /api/v1/namespaces, body: {metadata: {name: baseline, labels: {pod-security.kubernetes.io/enforce: baseline}}}}
-  - send: POST /api/v1/namespaces/baseline/pods?dryRun=All
+  - {send: POST /api/v1/namespaces, body: {metadata: {name: standards, labels: {pod-security.kubernetes.io/enforce: baseline}}}}
+  - send: POST /api/v1/namespaces/standards/pods?dryRun=All
     body: {metadata: {name: p}, spec: {hostUsers: false, containers: [{name: c, image: i, securityContext: {procMount: Unmasked}}]}}
 
 - name: allocation-tolerations-validated
