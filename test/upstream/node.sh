@@ -69,7 +69,7 @@ retry() {
   done
 }
 
-# The flags are those of kubeadm's manifests.
+# The flags are those of kubeadm, without leader election, which a busy host would lose.
 start_control_plane() {
   cat >kubeadm.yaml <<EOF
 apiVersion: kubeadm.k8s.io/v1beta4
@@ -95,10 +95,10 @@ EOF
     --requestheader-username-headers=X-Remote-User --requestheader-group-headers=X-Remote-Group --requestheader-extra-headers-prefix=X-Remote-Extra-
   retry kubectl get --raw /readyz
   kubectl create clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin --group=kubeadm:cluster-admins >/dev/null
-  start kube-controller-manager --kubeconfig=/etc/kubernetes/controller-manager.conf --use-service-account-credentials \
+  start kube-controller-manager --leader-elect=false --kubeconfig=/etc/kubernetes/controller-manager.conf --use-service-account-credentials \
     --root-ca-file=$pki/ca.crt --service-account-private-key-file=$pki/sa.key --flex-volume-plugin-dir=/var/lib/volume-plugins \
     --cluster-signing-cert-file=$pki/ca.crt --cluster-signing-key-file=$pki/ca.key
-  start kube-scheduler --kubeconfig=/etc/kubernetes/scheduler.conf
+  start kube-scheduler --leader-elect=false --kubeconfig=/etc/kubernetes/scheduler.conf
 }
 
 # The sandbox image is made of busybox, so that nothing is pulled.
@@ -194,5 +194,6 @@ cp $KUBECONFIG kubeconfig.new
 mv kubeconfig.new kubeconfig
 echo "export KUBECONFIG=$dir/kubeconfig"
 wait -n || true
-echo "a component has exited: see $dir/log" >&2
+echo "a component has exited; the logs in $dir/log end with:" >&2
+tail -n 3 /var/log/*.log >&2
 exit 1
