@@ -60,7 +60,7 @@ func (f Figure) goal() string {
 	case f.Goal == 0:
 		return ""
 	case f.Below:
-		return fmt.Sprintf("≤ %g", f.Goal)
+		return fmt.Sprintf("≤ %.4g", f.Goal)
 	}
 	return fmt.Sprintf("≥ %g", f.Goal)
 }
