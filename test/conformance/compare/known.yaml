@@ -54,3 +54,6 @@
 - versions: "1.35"
   match: '^v1/Node PUT a/status with status\.declaredFeatures\[0] = '
   reason: That release forgot to drop the field from status updates, and relied on kubelets not to send it. proa's node agent always sends it.
+- versions: "1.35"
+  match: '/ResourceClaim PUT a/status with status\.allocation\.allocationTimestamp = \S+ \| \.status\.allocation\.allocationTimestamp '
+  reason: That release alone forgot to drop this field, whose gate was off.
