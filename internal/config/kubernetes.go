@@ -26,7 +26,7 @@ func (c Cluster) KubernetesWith(flags kubeversion.Selection) (kubeversion.Select
 func (c Config) CheckKubernetes() (err error) {
 	if cluster := PeekCluster(c.Layout); cluster.Node != "" {
 		_, err = cluster.KubernetesWith(c.Kubernetes)
-	} else if c.Template.From == "" { // a copy learns its version when it starts
+	} else if c.Template.From == "" { // a copy is checked when its template is read
 		_, err = c.Kubernetes.Resolve()
 	}
 	return err

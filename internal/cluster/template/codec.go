@@ -15,6 +15,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 )
 
@@ -91,10 +92,10 @@ func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, e
 
 // encode serializes the objects into the values map, which is indexed by etcd key, and deletes the keys of removed
 // objects. It also deletes all keys outside the Kubernetes API prefix, which hold the source cluster's ID, keyring,
-// credentials and server list.
+// credentials and server list. Only its Kubernetes version stays.
 func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {
-		return !strings.HasPrefix(key, registry.Prefix+"/") || c.transformer(key) != nil
+		return !strings.HasPrefix(key, registry.Prefix+"/") && key != kubeversion.EtcdKey || c.transformer(key) != nil
 	})
 	for key, object := range all {
 		plain, err := runtime.Encode(c.serializer, object)

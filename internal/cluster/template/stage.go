@@ -71,7 +71,10 @@ func stageIdentity(c config.Config, staging layout.Layout, template string) (con
 	}
 	cluster := config.Cluster{
 		Mark: layout.CurrentMark(), ID: rand.Text(), Template: template, APIPort: config.DefaultAPIPort,
-		Node: old.Node, Ranges: old.Ranges, Pods: old.Pods, SecondPods: old.SecondPods, Network: old.Network,
+		Node: old.Node, Ranges: old.Ranges, Pods: old.Pods, SecondPods: old.SecondPods, Network: old.Network, Kubernetes: old.Kubernetes,
+	}
+	if _, err := cluster.KubernetesWith(c.Kubernetes); err != nil {
+		return cluster, err
 	}
 	if err := cluster.Save(staging.Cluster()); err != nil {
 		return cluster, err

@@ -14,6 +14,9 @@ import (
 // None, as the only element of a list, clears the cluster's list.
 const None = "none"
 
+// EtcdKey holds a cluster's Selection. In etcd, it reaches all servers, backups and copies.
+const EtcdKey = "proa.dev/kubernetes"
+
 // Selection holds the three settings as the user gave them. Lists have elements such as ImageVolume=true.
 type Selection struct {
 	Version       string   `json:"version,omitempty"`

@@ -147,7 +147,8 @@ func TestDroppedStatusFieldsAreNotSentAgain(t *testing.T) {
 		}
 		return true, obj, err
 	})
-	r, err := New(Config{Name: "n1", Client: client, Runtime: &fakeRuntime{}, DataDir: t.TempDir(), Root: hostFiles, Reserve: reserve()})
+	r, err := New(Config{Name: "n1", Client: client, Runtime: &fakeRuntime{}, DataDir: t.TempDir(), Root: hostFiles, Reserve: reserve(),
+		Now: func() time.Time { return time.Unix(1e9, 0) }}) // whole seconds, as an API server stores
 	for i := 0; i < 5 && err == nil; i++ {
 		err = r.sync(t.Context())
 	}

@@ -12,9 +12,6 @@ import (
 	"github.com/proa-project/proa/internal/config/kubeversion"
 )
 
-// kubernetesKey holds the cluster's Kubernetes version and gates. In etcd, they reach all servers, backups and copies.
-const kubernetesKey = "proa.dev/kubernetes"
-
 // StoredKubernetes is the cluster's version and gates. The zero value means that none are stored.
 type StoredKubernetes struct {
 	kubeversion.Selection
@@ -23,7 +20,7 @@ type StoredKubernetes struct {
 
 // ReadKubernetes reads the cluster's version and gates.
 func ReadKubernetes(ctx context.Context, kv clientv3.KV) (stored StoredKubernetes, _ error) {
-	got, err := kv.Get(ctx, kubernetesKey)
+	got, err := kv.Get(ctx, kubeversion.EtcdKey)
 	if err == nil && len(got.Kvs) > 0 {
 		stored.revision, err = got.Kvs[0].ModRevision, json.Unmarshal(got.Kvs[0].Value, &stored.Selection)
 	}
@@ -39,8 +36,8 @@ func (s StoredKubernetes) Replace(ctx context.Context, kv clientv3.KV, next kube
 	if err != nil || reflect.DeepEqual(s.Selection, next) {
 		return err
 	}
-	result, err := kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(kubernetesKey), "=", s.revision)).
-		Then(clientv3.OpPut(kubernetesKey, string(value))).Else(clientv3.OpGet(kubernetesKey)).Commit()
+	result, err := kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(kubeversion.EtcdKey), "=", s.revision)).
+		Then(clientv3.OpPut(kubeversion.EtcdKey, string(value))).Else(clientv3.OpGet(kubeversion.EtcdKey)).Commit()
 	if err != nil {
 		return fmt.Errorf("store the cluster's Kubernetes version: %w", err)
 	}
