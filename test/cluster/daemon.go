@@ -47,7 +47,7 @@ mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc/upper,workdir=/run/e
 mkdir -p /etc/proa /etc/containers
 printf '[storage]\ndriver="overlay"\ngraphroot="/var/containers"\nrunroot="/run/containers"\n' >/etc/containers/storage.conf
 printf '[engine]\ncgroup_manager="cgroupfs"\nevents_logger="file"\nlock_type="file"\nruntime="runc"\n' >/etc/containers/containers.conf
-printf '[containers]\ndefault_ulimits=["nofile=1024:%s", "nproc=4096:4096"]\n' $(ulimit -Hn) >>/etc/containers/containers.conf
+printf '[containers]\ndefault_ulimits=["nofile=16384:16384", "nproc=4096:4096"]\n' >>/etc/containers/containers.conf
 `
 
 // AddLaptop returns a running host with the user "reader", who owns the working directory, and with a copy of the build

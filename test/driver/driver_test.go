@@ -26,7 +26,7 @@ func TestDriver(t *testing.T) {
 	d.step("kind", kind)
 	d.step("version", otherVersion)
 	d.step("local", localDaemon)
-	d.expect(`context "proa-dev" is removed.*There are no clusters`, `proa down --purge --name dev; proa list
+	d.expect(`context "proa-dev" is removed`, `proa down --purge --name dev; proa list | fails grep proa-
 		gone() { [ -z "$(docker ps --all --quiet; pgrep -f '^proa driver-forward')" ]; }; eventually gone`)
 }
 
@@ -116,7 +116,8 @@ func otherVersion(d desk) {
 func localDaemon(d desk) {
 	d.check(d.daemon.SetUp("useradd --create-home --home-dir /var/reader reader; ln -sf $PWD/../build/proa ../vm/bin/proa"))
 	d.laptop = d.daemon.Host
-	d.expect("Ingresses respond at http://NAME.localhost\n.*127.0.0.1:80 ", "proa up --addons ingress --registry; curl -sf localhost:5000/v2/; ss -ltn")
+	d.expect(" 80/TCP → default/low", `proa up --registry; curl -sf localhost:5000/v2/; proa kubectl create service loadbalancer low --tcp 80
+		bound() { ss -ltn | grep '127.0.0.1:80 '; }; eventually bound; proa status`)
 	d.check(d.daemon.SetUp("! setpriv --reuid nobody curl -sf localhost:5000/v2/"))
 	d.expect("removed", "proa down --purge")
 }
