@@ -80,7 +80,7 @@ func Commands() map[string]Command {
 // aliases maps the other spellings of commands to their paths.
 var aliases = map[string]string{
 	"start": "up", "stop": "down", "ls": "list", "images": "image", "image list": "image ls",
-	"node ls": "node list", "node rm": "node remove", "pod-cidr ls": "pod-cidr list", "credential ls": "credential list",
+	"node ls": "node list", "node rm": "node remove", "node delete": "node remove",
 }
 
 // Lookup returns the command that the arguments invoke. It returns false if that concerns no cluster in a container.
