@@ -21,7 +21,7 @@ var (
 	// punctuation is what GitHub drops from a heading to make its anchor.
 	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
 	// pagePath matches a path in the manual, but not the same inside a URL.
-	pagePath = regexp.MustCompile(`(?:^|[^\w/.-]|\.\./)(docs/[\w/-]+(?:\.\w+)?(?:#[\w-]+)?)`)
+	pagePath = regexp.MustCompile(`(?:^|[^\w/.-]|\.\./)(docs/[\w/-]+(?:\.\w+)*(?:#[\w-]+)?)`)
 )
 
 func TestLinksAndPathsToTheDocsResolve(t *testing.T) {

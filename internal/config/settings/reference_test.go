@@ -16,15 +16,17 @@ func TestReferenceIsUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"settings.md": renderReference(), "proa.schema.json": string(schema)} {
-		path := "../../../docs/reference/" + name
+	for path, want := range map[string]string{
+		"../../../docs/reference/settings.md":      renderReference(),
+		"../../../docs/reference/proa.schema.json": string(schema),
+	} {
 		if *update {
 			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if got, err := os.ReadFile(path); string(got) != want {
-			t.Errorf("%s is stale; run `go generate ./internal/config/settings` (%v)", name, err)
+			t.Errorf("%s is stale; run `go generate ./internal/config/settings` (%v)", path, err)
 		}
 	}
 }
