@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// None, as the only element of a list, clears the cluster's list.
+// None clears the cluster's list when it is the only element.
 const None = "none"
 
 // EtcdKey holds a cluster's Selection. In etcd, it reaches all servers, backups and copies.

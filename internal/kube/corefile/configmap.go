@@ -15,7 +15,7 @@ const (
 	Service   = "kube-dns"
 )
 
-// ExternalAnnotation, with the value "true", marks a ConfigMap that is meant only for a CoreDNS that runs as pods.
+// ExternalAnnotation is "true" on a ConfigMap that is meant only for a CoreDNS that runs as pods.
 const ExternalAnnotation = "proa.dev/external-coredns"
 
 // ForBuiltIn reports whether the ConfigMap configures the built-in DNS servers. The Service may be nil.
