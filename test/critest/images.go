@@ -22,11 +22,7 @@ const digestName = "test-image-digest"
 
 // publish pushes every image that the suite needs to a loopback registry, and returns the reference of the image that
 // the suite pulls by digest.
-func publish(ctx context.Context, r *registrytest.Registry, out string) (byDigest string, err error) {
-	all, err := suiteImages(ctx, out)
-	if err != nil {
-		return "", err
-	}
+func publish(r *registrytest.Registry, all map[string]*imagetest.Built) (byDigest string, err error) {
 	for path, img := range all {
 		if _, err := r.Upload(path, img); err != nil {
 			return "", fmt.Errorf("push %s: %w", path, err)
@@ -104,7 +100,6 @@ func suiteImages(ctx context.Context, out string) (map[string]*imagetest.Built, 
 func privilegesImage(ctx context.Context, out string) (*imagetest.Built, error) {
 	path := filepath.Join(out, "nonewprivs")
 	build := exec.CommandContext(ctx, "go", "build", "-o", path, "./test/critest/nonewprivs")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := build.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("nonewprivs: %w\n%s", err, text)
 	}

@@ -25,11 +25,12 @@ import (
 )
 
 type options struct {
-	focus, skip string
-	benchmark   bool
-	endpoint    string
-	report      string
-	out         string
+	focus, skip  string
+	benchmark    bool
+	pack, packed bool
+	endpoint     string
+	report       string
+	out          string
 }
 
 func main() {
@@ -40,6 +41,8 @@ func main() {
 	flag.StringVar(&o.endpoint, "endpoint", "", "CRI socket of an external runtime, whose registries must be configured manually (default: start a proa runtime)")
 	flag.StringVar(&o.report, "report", "", "write the results into this Markdown document")
 	flag.StringVar(&o.out, "out", ".cache/critest", "directory for the suite's binary and its raw reports")
+	flag.BoolVar(&o.pack, "pack", false, "only write the suite, its images and this program (as run) to the -out directory, for another host")
+	flag.BoolVar(&o.packed, "packed", false, "build nothing, and use what -pack wrote")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -57,8 +60,15 @@ func run(ctx context.Context, o options) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	suite := filepath.Join(out, "critest.test")
-	if err := command(ctx, "test/critest/suite", "go", "test", "-c", "-vet=off", "-tags=", "-o", suite, "."); err != nil {
+	if o.pack {
+		return pack(ctx, out)
+	}
+	prepare := build
+	if o.packed {
+		prepare = unpack
+	}
+	all, err := prepare(ctx, out)
+	if err != nil {
 		return err
 	}
 	registry, err := registrytest.Run(registrytest.Options{})
@@ -66,7 +76,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer registry.Close()
-	byDigest, err := publish(ctx, registry, out)
+	byDigest, err := publish(registry, all)
 	if err != nil {
 		return err
 	}
@@ -80,7 +90,7 @@ func run(ctx context.Context, o options) error {
 	} else {
 		fmt.Println("serving images at", registry.Host, "as a mirror of", strings.Join(registries, ", "))
 	}
-	failed := command(ctx, out, suite, suiteArgs(o, out, byDigest)...)
+	failed := command(ctx, out, filepath.Join(out, suiteBinary), suiteArgs(o, out, byDigest)...)
 	if o.benchmark {
 		return errors.Join(failed, printBenchmarks(os.Stdout, out))
 	}

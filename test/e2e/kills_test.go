@@ -188,9 +188,14 @@ func (k *killing) nothingLeft() {
 		k.Errorf("processes of the pods are left:\n%s", strings.Join(left, "\n"))
 	}
 	k.until("no cgroup of a pod is left", func() bool {
-		guaranteed, _ := filepath.Glob("/sys/fs/cgroup/*/proa-" + k.cluster.ID() + "/*/pod*")
-		others, _ := filepath.Glob("/sys/fs/cgroup/*/proa-" + k.cluster.ID() + "/*/*/pod*")
-		return len(guaranteed)+len(others) == 0
+		for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} { // v1, v2
+			guaranteed, _ := filepath.Glob(root + "/proa-" + k.cluster.ID() + "/*/pod*")
+			others, _ := filepath.Glob(root + "/proa-" + k.cluster.ID() + "/*/*/pod*")
+			if len(guaranteed)+len(others) > 0 {
+				return false
+			}
+		}
+		return true
 	})
 }
 

@@ -1,0 +1,51 @@
+package main
+
+import "fmt"
+
+// nodeSpecs selects the specs of upstream's node suite that depend on cgroup v2, AppArmor, swap, the number of CPUs or
+// CAP_SYS_RESOURCE. Each group is a part, so that a run can be resumed.
+var nodeSpecs = []struct{ name, focus string }{
+	{"host", `AppArmor|Summary API|ContainerMetrics|OOMKiller|Kubelet Cgroup Manager|Cgroup reconciliation|PodPidsLimit|Swap \[`},
+	{"pod-resources", `Pod Level Resources`},
+	{"resize", `Pod InPlace Resize Container.*(?i:guaranteed)`},
+	{"pod-resize", `PLR Pod InPlace Resize.*(?i:guaranteed)`},
+	{"cpus", `POD Resources API.*with CPU manager None policy|Restart.*should evict running pods that do not meet the affinity|Restart.*terminated pods`},
+}
+
+// e2eSpecs selects such tests of the e2e suite, other than those that the node suite has too.
+const e2eSpecs = `AppArmor load|PrivilegedPod|Downward API tests for pod level resources`
+
+// comparedPods selects the pods of compare-pods with resources, security contexts, exec and probes.
+const comparedPods = `resources|guaranteed|burstable|resize|oom|cgroup|privileg|capabilit|seccomp|apparmor|user|groups|sysctl|exec|probe`
+
+// upstreamParts returns the parts that run upstream's suites and the comparison with the kubelet.
+func upstreamParts() (parts []part) {
+	for _, group := range nodeSpecs {
+		parts = append(parts, conformance("node/"+group.name, true, "-hosts 1 -parallel 2 -focus "+quote(group.focus)).part())
+	}
+	pods := suite{
+		name:   "compare-pods",
+		build:  []string{"-C", "test/conformance", "run", "./comparepods", "-pack", "../../" + results + "/pods"},
+		script: unpack("pods") + "pods/run -packed pods -root . -parallel 2 -focus " + quote(comparedPods),
+	}
+	return append(parts, conformance("e2e", false, "-any -nodes 1 -parallel 1 -focus "+quote(e2eSpecs)).part(), pods.part())
+}
+
+// conformance returns a run of the node suite or of the e2e suite.
+func conformance(name string, node bool, args string) suite {
+	which := fmt.Sprint("-node=", node)
+	return suite{
+		name:   name,
+		build:  []string{"-C", "test/conformance", "run", ".", which, "-pack", "../../" + results + "/suites"},
+		script: unpack("suites") + "suites/run -packed suites -root . -limit 45m " + which + " " + args,
+	}
+}
+
+// unpack returns commands that enter a writable stand-in for the checkout, with links to the files of a pack. The node
+// suite's list of specs is left out, because it depends on whether the host has AppArmor.
+func unpack(pack string) string {
+	return fmt.Sprintf(`mkdir -p /var/tmp/src; cd /var/tmp/src; ln -sf /src/bin /src/test .
+[ -d %[1]s ] || { cp -rs /src/%[2]s/%[1]s .; rm -f %[1]s/programs/e2e_node.test.specs.json; }
+for images in %[1]s/images-*; do rm -r $images; ln -s /src/%[2]s/$images $images; done
+`, pack, results)
+}
