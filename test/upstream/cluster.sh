@@ -3,7 +3,7 @@
 #   cluster.sh run DIR            runs it in the foreground; DIR/kubeconfig appears when it is ready
 #   cluster.sh load DIR ARCHIVE   imports an OCI or Docker image archive
 # DIR must not exist yet. `hack/setup.sh kubernetes containerd busybox network` installs what it needs;
-# KUBERNETES_BIN names another directory with upstream's binaries.
+# KUBERNETES_BIN names another directory with upstream's binaries, and MIRROR_PORT a registry on this host that serves all images.
 #
 # The node has its own namespaces and cgroups, and one link to this host, through which nothing is routed.
 set -euo pipefail

@@ -127,6 +127,7 @@ sandbox_image = "proa.test/pause:1"
 restrict_oom_score_adj = true
 cni = {bin_dir = "$plugins"}
 EOF
+  [ -z "${MIRROR_PORT:-}" ] || echo "registry.mirrors.'*'.endpoint = ['http://$net.1:$MIRROR_PORT']" >>/etc/containerd/config.toml
   cat >/etc/cni/net.d/pods.conflist <<EOF
 {"cniVersion": "1.0.0", "name": "pods", "plugins": [
   {"type": "ptp", "ipam": {"type": "host-local", "ranges": [[{"subnet": "$pods"}]], "routes": [{"dst": "0.0.0.0/0"}]}},

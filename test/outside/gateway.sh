@@ -1,0 +1,34 @@
+# shellcheck shell=bash disable=SC2154 # suite.sh sets the variables
+# The Gateway API's conformance suite against the ingress addon: the HTTP and gRPC profiles, with the features that
+# the GatewayClass declares.
+
+build() {
+  download "sigs.k8s.io/gateway-api/conformance@$(awk '$2 == "sigs.k8s.io/gateway-api" {print $3}' "$root/go.mod")" conformance
+  go -C conformance mod edit -dropreplace sigs.k8s.io/gateway-api -droprequire sigs.k8s.io/gateway-api
+  workspace conformance
+  go -C conformance build -o "$work/bin/" ./echo-basic
+  go -C conformance test -c -vet=off -o "$work/bin/" .
+}
+
+run() {
+  publish "$(grep -om1 'gcr.io/.*echo-basic:.*' conformance/base/manifests.yaml)" '["/echo-basic"]' bin/echo-basic=/echo-basic
+  user=0 publish "$(grep -om1 'registry.k8s.io/coredns.*' conformance/base/manifests.yaml)" '["/coredns"]' "$tools/coredns=/coredns"
+  publish "$(grep -om1 'docker.io/library/traefik:.*' "$root/internal/controlplane/addons/ingress.yaml")" '["/traefik"]' "$tools/traefik=/traefik"
+  timed check_addon
+}
+
+check_addon() {
+  PROA_KIND_ARGS='--addons ingress' kind create cluster --name kind
+  [ -z "${UPSTREAM:-}" ] || install_addon
+  kubectl wait --for=condition=Accepted --timeout 5m gatewayclass/traefik
+  conformance.test -test.v -test.run '^TestConformance$' -gateway-class traefik -conformance-profiles GATEWAY-HTTP,GATEWAY-GRPC
+}
+
+# Upstream has neither the addon nor a load balancer.
+install_addon() {
+  kubectl apply --server-side -f "$root/bin/gateway-api.yaml"
+  kubectl wait --for=condition=Established crd --all
+  kubectl apply -f "$root/internal/controlplane/addons/ingress.yaml"
+  kubectl -n proa-ingress patch service traefik --subresource status \
+    --patch "status: {loadBalancer: {ingress: [{ip: $(kubectl get node node -o 'jsonpath={.status.addresses[0].address}')}]}}"
+}
