@@ -88,7 +88,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test clients driver-test machine-test-driver why-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
+SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test clients driver-test machine-test-driver why-test outside-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -137,7 +137,7 @@ lint: ## check formatting and run the linters, including vet
 	@test -z "$$(gofmt -l cmd hack internal pkg test | tee /dev/stderr)" || { echo "run make fix"; exit 1; }
 	go run $(LINTER) run ./...
 	@hack/setup.sh shellcheck
-	shellcheck --severity=warning install.sh hack/*.sh packaging/*.sh
+	shellcheck --severity=warning install.sh hack/*.sh test/outside/*.sh packaging/*.sh
 	go run $(ACTIONLINT)
 
 fix: ## format the code and apply the linters' automatic fixes
@@ -245,6 +245,11 @@ HELM ?= $(CURDIR)/bin/helm/bin/helm
 why-test: setup build ## check `proa why` against broken and healthy setups; FOCUS=regexp HELM=/path/to/helm
 	@hack/setup.sh test $(if $(filter file,$(origin HELM)),helm)
 	PROA_HELM=$(HELM) PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 16 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
+
+.PHONY: outside-test
+outside-test: setup build ## run other projects' e2e suites through the kind command; FOCUS=gateway|lws|kubebuilder UPSTREAM=1
+	@hack/setup.sh test runc containerd kubernetes helm kustomize traefik
+	PROA_OUTSIDE=1 go test -vet=off -count=1 -timeout 3h -v ./test/outside -run 'TestOutside/($(or $(value FOCUS),gateway|lws))'
 
 .PHONY: clients
 clients: ## compile and vet the client and proatest for macOS and Windows

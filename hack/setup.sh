@@ -9,6 +9,7 @@
 #   setup.sh busybox          a static busybox, of which images are made
 #   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
 #   setup.sh helm             Helm from conda-forge, in bin/helm
+#   setup.sh kustomize        Kustomize from conda-forge, in bin/kustomize
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
 #   setup.sh coredns          CoreDNS from conda-forge, in bin/coredns
 #   setup.sh dockerd          Debian's Docker, unpacked in bin/docker so that no service starts
@@ -38,7 +39,7 @@ for what in "$@"; do
     containerd) want containerd; services[containerd]=containerd ;;
     dockerd) want runc; want iptables; want curl ;;
     igzip) want igzip isal ;;
-    busybox | coredns | helm | kubernetes | traefik) ;; # below
+    busybox | coredns | helm | kubernetes | kustomize | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -92,29 +93,22 @@ if [ ${#missing[@]} -gt 0 ]; then
   done
 fi
 
-if [[ " $* " = *" helm "* ]]; then
-  prefix=$(realpath "$(dirname "$0")/..")/bin/helm
-  if [ ! -x "$prefix/bin/helm" ]; then
-    command -v micromamba >/dev/null || { say "install micromamba, or pass the path of Helm as HELM"; exit 1; }
-    micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge kubernetes-helm=4.2.0
-  fi
-fi
-
-if [[ " $* " = *" kubernetes "* && -z ${KUBERNETES_BIN:-} ]]; then
-  prefix=$(realpath "$(dirname "$0")/..")/bin/kubernetes
-  if [ ! -x "$prefix/bin/kubelet" ]; then
-    command -v micromamba >/dev/null || { say "install micromamba, or set KUBERNETES_BIN to a directory with upstream's binaries"; exit 1; }
-    micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge kubernetes-{server,node,client}=1.34.3 etcd coredns
-  fi
-fi
-
-if [[ " $* " = *" coredns "* ]]; then
-  prefix=$(realpath "$(dirname "$0")/..")/bin/coredns
-  if [ ! -x "$prefix/bin/coredns" ]; then
-    command -v micromamba >/dev/null || { say "install micromamba, or pass the path of CoreDNS as COREDNS"; exit 1; }
-    micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge coredns=1.8.4
-  fi
-fi
+# from_conda NAME PROGRAM PACKAGE… installs packages of conda-forge in bin/NAME, unless the program is there.
+from_conda() {
+  local prefix
+  prefix=$(realpath "$(dirname "$0")/..")/bin/$1
+  [ ! -x "$prefix/bin/$2" ] || return 0
+  command -v micromamba >/dev/null || { say "install micromamba, or put these into $prefix/bin: ${*:3}"; exit 1; }
+  micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge "${@:3}"
+}
+for what in "$@"; do
+  case $what in
+    coredns) from_conda coredns coredns coredns=1.8.4 ;;
+    helm) from_conda helm helm kubernetes-helm=4.2.0 ;;
+    kubernetes) [ -n "${KUBERNETES_BIN:-}" ] || from_conda kubernetes kubelet kubernetes-{server,node,client}=1.34.3 etcd coredns ;;
+    kustomize) from_conda kustomize kustomize kustomize=5 ;;
+  esac
+done
 
 docker=$(dirname "$0")/../bin/docker
 if [[ " $* " = *" dockerd "* && ! -d $docker ]]; then

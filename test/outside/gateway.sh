@@ -12,14 +12,15 @@ build() {
 
 run() {
   publish "$(grep -om1 'gcr.io/.*echo-basic:.*' conformance/base/manifests.yaml)" '["/echo-basic"]' bin/echo-basic=/echo-basic
-  user=0 publish "$(grep -om1 'registry.k8s.io/coredns.*' conformance/base/manifests.yaml)" '["/coredns"]' "$tools/coredns=/coredns"
-  publish "$(grep -om1 'docker.io/library/traefik:.*' "$root/internal/controlplane/addons/ingress.yaml")" '["/traefik"]' "$tools/traefik=/traefik"
+  user=0 publish "$(grep -om1 'registry.k8s.io/coredns.*' conformance/base/manifests.yaml)" '["/coredns"]' "$(command -v coredns)=/coredns"
+  publish "$(grep -om1 'docker.io/library/traefik:.*' "$root/internal/controlplane/addons/ingress.yaml")" '["/traefik"]' "$(command -v traefik)=/traefik"
   timed check_addon
 }
 
 check_addon() {
   PROA_KIND_ARGS='--addons ingress' kind create cluster --name kind
   [ -z "${UPSTREAM:-}" ] || install_addon
+  timeout 1m sh -c 'until kubectl get gatewayclass/traefik; do sleep 0.2; done'
   kubectl wait --for=condition=Accepted --timeout 5m gatewayclass/traefik
   conformance.test -test.v -test.run '^TestConformance$' -gateway-class traefik -conformance-profiles GATEWAY-HTTP,GATEWAY-GRPC
 }

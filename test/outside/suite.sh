@@ -6,9 +6,8 @@ set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 root=$(realpath "$here/../..")
 work=$root/.cache/outside/$2
-tools=$root/.cache/outside/tools/bin
 mirror=127.0.0.1:5999
-export PATH=$work/bin:$PATH:$tools
+export PATH=$work/bin:$root/bin/kubernetes/bin:$root/bin/helm/bin:$root/bin/kustomize/bin:$root/bin/traefik/bin:$PATH
 
 # download MODULE@VERSION DIR makes a writable copy of a module.
 download() {
