@@ -1,16 +1,8 @@
 // Package control is the HTTP API by which commands talk to a running server, on a unix socket in the run directory
 // that only root may open.
 //
-//	GET  /status    Status as JSON
-//	POST /stop      responds immediately; the server then stops gracefully
-//	POST /shutdown  Shutdown; responds when the node's pods have terminated
-//	POST /resume    ends safe mode; whether the server was in it, as JSON
-//	GET  /why       [Explanation] of ?namespace=&name=
-//	GET  /pod       the node's Pod of ?namespace=&name=, or null
-//	GET  /refusals  [Rejection] of ?namespace=&name=
-//	GET  /debug/pprof/…  Go's profiles, see HandleProfiles
-//
-// The node's HTTPS server also serves /status, /why and /refusals, so that proa commands on other hosts can use them.
+// Each route has a Handle function, which documents it, and a method of Client in the same file. Package app selects
+// the routes of the socket, and those that the node's HTTPS server also serves for commands on other hosts.
 package control
 
 import (

@@ -2,7 +2,7 @@
 // other components.
 //
 // It takes requests over TLS and in process (LoopbackConfig) and serves the Kubernetes API
-// v1.37. All its state is in etcd.
+// v1.37, or an older version through package emulation. All its state is in etcd.
 //
 // Each API group's package (core, apps, batch …) describes its resources as resource.Resource values. Package registry
 // creates their storage, and package routing creates their routes and discovery documents. Everything beyond object
