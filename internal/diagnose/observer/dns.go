@@ -44,11 +44,13 @@ func (o *Observer) answered(client netip.Addr, name string, result outcome) {
 
 func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// flush moves failed lookups into the records, and removes from them the names that resolve again.
-func (o *Observer) flush(now time.Time) {
+// flush moves failed lookups into the records, and removes from them the names that resolve again. It covers one
+// namespace, or all.
+func (o *Observer) flush(namespace string, now time.Time) {
 	o.mu.Lock()
 	pods, resolvConf := slices.Collect(maps.Keys(o.lookups)), o.cfg.ResolvConf
 	o.mu.Unlock()
+	pods = slices.DeleteFunc(pods, func(p observation.Pod) bool { return namespace != v1.NamespaceAll && p.Namespace != namespace })
 	if len(pods) == 0 {
 		return
 	}

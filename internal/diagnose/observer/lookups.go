@@ -114,7 +114,7 @@ func (l lookups) takeFailed(searches searchList, now time.Time) (found []observa
 // summarize returns the observation for the queries of one search, and how long that search may take to succeed.
 func summarize(stem string, tried []*response) (seen observation.Observation, wait time.Duration) {
 	seen.Kind, seen.Name, wait = observation.Unresolved, stem, patience
-	if len(tried) == 1 { // the client used no search list
+	if seen.Searched = len(tried) > 1; !seen.Searched {
 		seen.Name = tried[0].name
 	}
 	for _, r := range tried {

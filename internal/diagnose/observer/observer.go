@@ -76,7 +76,7 @@ func (o *Observer) record(pod observation.Pod, seen observation.Observation) {
 
 // Read returns this node's part of a record.
 func (o *Observer) Read(pod observation.Pod) (found observation.Record) {
-	o.flush(time.Now())
+	o.flush(pod.Namespace, time.Now())
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for key, r := range o.records {
@@ -109,7 +109,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case now := <-tick:
-			o.flush(now)
+			o.flush(v1.NamespaceAll, now)
 			o.expire(now)
 		}
 	}

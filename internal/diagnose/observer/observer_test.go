@@ -117,7 +117,7 @@ func TestANameThatResolvesAgainIsForgotten(t *testing.T) {
 	o, _ := start(t, p)
 	failSearch(o, "10.0.0.2", "db")
 	failSearch(o, "10.0.0.2", "cache")
-	o.flush(time.Now())
+	o.flush("shop", time.Now())
 	o.Resolved(netip.MustParseAddr("10.0.0.2"), "DB.shop.svc.cluster.local.")
 	if got := namesOf(o.Read(observation.PodOf(p)).Observations); !slices.Equal(got, []string{"cache"}) {
 		t.Errorf("observed %v", got)

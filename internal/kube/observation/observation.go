@@ -19,7 +19,7 @@ type Kind string
 
 // The kinds, with the fields of Failure that each one sets.
 const (
-	Unresolved Kind = "Unresolved" // Name, ServerFailure
+	Unresolved Kind = "Unresolved" // Name, ServerFailure, Searched
 	Forbidden  Kind = "Forbidden"  // Request
 	Dropped    Kind = "Dropped"    // Protocol and To, which is the destination after DNAT
 	Rejected   Kind = "Rejected"   // Protocol and To, which is a Service's cluster IP
@@ -33,6 +33,7 @@ type Failure struct {
 	Container     string         `json:"container,omitempty"`
 	Name          string         `json:"name,omitempty"`
 	ServerFailure bool           `json:"serverFailure,omitempty"` // no upstream DNS server responded
+	Searched      bool           `json:"searched,omitempty"`      // the resolver tried search domains
 	Request       Request        `json:"request,omitzero"`
 	Protocol      v1.Protocol    `json:"protocol,omitempty"`
 	To            netip.AddrPort `json:"to,omitzero"`
@@ -103,7 +104,8 @@ const maxText = 253
 // Bounded returns f with truncated strings, which do not keep the memory of a large request alive.
 func (f Failure) Bounded() Failure {
 	r := &f.Request
-	for _, text := range []*string{&f.Container, &f.Name, &f.Limit, &r.ServiceAccount, &r.Verb, &r.Group, &r.Resource, &r.Namespace, &r.Name, &r.Path} {
+	f.To = netip.AddrPortFrom(f.To.Addr().WithZone(""), f.To.Port())
+	for _, text := range []*string{&f.Container, &f.Name, &f.Limit, (*string)(&f.Protocol), &r.ServiceAccount, &r.Verb, &r.Group, &r.Resource, &r.Namespace, &r.Name, &r.Path} {
 		*text = strings.Clone(printable.Truncate(*text, maxText))
 	}
 	return f

@@ -217,8 +217,8 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 		if len(q.Question) == 1 {
 			s.logQuery(w, q, answer, time.Since(began))
 		}
+		observe(s.observer, w.RemoteAddr(), answer)
 	}
-	observe(s.observer, w.RemoteAddr(), answer)
 	if o := q.IsEdns0(); o != nil {
 		answer.SetEdns0(udpSize, o.Do())
 	}

@@ -17,6 +17,10 @@ func Denial(record observation.Recorder, a authorizer.Attributes) {
 	if record == nil || a.GetUser() == nil {
 		return
 	}
+	// Constrained impersonation is tried first, so its verbs are also denied in requests that succeed.
+	if verb := a.GetVerb(); verb != "impersonate" && strings.HasPrefix(verb, "impersonate") {
+		return
+	}
 	extra := a.GetUser().GetExtra()
 	names, uids := extra[serviceaccount.PodNameKey], extra[serviceaccount.PodUIDKey]
 	namespace, account, err := serviceaccount.SplitUsername(a.GetUser().GetName())

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -26,6 +27,8 @@ import (
 )
 
 const (
+	// Flow control exempts pods/log, and each read fans out to up to maxNodes.
+	maxReads      = 32
 	maxNodes      = 64
 	maxReplyBytes = 1 << 20
 	maxGaps       = 8
@@ -46,6 +49,7 @@ type Handler struct {
 // Wrap adds the route to next, which must be behind the authorization filter. A deleted pod is found only with the uid
 // parameter, so that a later namespace of the same name does not inherit its record.
 func (h *Handler) Wrap(next http.Handler) http.Handler {
+	reads := semaphore.NewWeighted(maxReads)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, observation.APIPath) {
 			next.ServeHTTP(w, r)
@@ -64,15 +68,20 @@ func (h *Handler) Wrap(next http.Handler) http.Handler {
 			http.NotFound(w, r)
 			return
 		}
-		responsewriters.WriteRawJSON(http.StatusOK, h.gather(r.Context(), pod, home), w)
+		if reads.Acquire(r.Context(), 1) != nil {
+			return // the client has disconnected
+		}
+		record := h.gather(r.Context(), pod, home)
+		reads.Release(1)
+		responsewriters.WriteRawJSON(http.StatusOK, record, w)
 	})
 }
 
 // gather merges the parts of a record. home is the pod's node, or "" if that is unknown.
 func (h *Handler) gather(ctx context.Context, pod observation.Pod, home string) (merged observation.Record) {
-	servers := h.Servers()
+	servers, guarded := h.Servers(), h.guardedAddresses()
 	first := sets.New(servers...).Insert(home).Delete("")
-	nodes := append(sets.List(first), sets.List(h.otherNodes(home).Difference(first))...)
+	nodes := append(sets.List(first), sets.List(h.otherNodes(home, guarded).Difference(first))...)
 	parts, missing := h.query(ctx, pod, nodes[:min(len(nodes), maxNodes)]), len(nodes)
 	for i, part := range parts {
 		if part == nil {
@@ -82,7 +91,8 @@ func (h *Handler) gather(ctx context.Context, pod observation.Pod, home string) 
 		merged.Domain = cmp.Or(merged.Domain, part.Domain)
 		for _, seen := range part.Observations {
 			fixed := func() bool { return seen.Kind == observation.Forbidden && h.allowed(ctx, pod.Namespace, seen.Request) }
-			if credible(seen.Kind, nodes[i] == cmp.Or(home, nodes[i]), slices.Contains(servers, nodes[i])) && !fixed() {
+			isDestination := slices.Contains(guarded[nodes[i]], v1.PodIP{IP: seen.To.Addr().String()})
+			if credible(seen.Kind, nodes[i] == cmp.Or(home, nodes[i]), slices.Contains(servers, nodes[i]), isDestination) && !fixed() {
 				merged.Add(seen)
 			}
 		}
@@ -102,12 +112,12 @@ func (h *Handler) gather(ctx context.Context, pod observation.Pod, home string) 
 
 // credible reports whether a node can have made an observation. Above all, a compromised agent must not be able to make
 // a diagnosis recommend a Role.
-func credible(kind observation.Kind, isHome, isServer bool) bool {
+func credible(kind observation.Kind, isHome, isServer, isDestination bool) bool {
 	switch kind {
 	case observation.Forbidden:
 		return isServer
 	case observation.Dropped:
-		return true
+		return isHome || isDestination
 	case observation.Unresolved, observation.Rejected, observation.Syscall, observation.Throttled:
 		return isHome
 	}
@@ -115,15 +125,20 @@ func credible(kind observation.Kind, isHome, isServer bool) bool {
 }
 
 // otherNodes returns the nodes on which a NetworkPolicy may apply, or all nodes if home is "".
-func (h *Handler) otherNodes(home string) sets.Set[string] {
-	nodes, namespaces := sets.New[string](), sets.New[string]()
+func (h *Handler) otherNodes(home string, guarded map[string][]v1.PodIP) sets.Set[string] {
+	nodes := sets.KeySet(guarded).Delete("")
 	if home == "" {
 		all, _ := h.Nodes.List(labels.Everything()) // listers do not fail
 		for _, n := range all {
 			nodes.Insert(n.Name)
 		}
-		return nodes
 	}
+	return nodes
+}
+
+// guardedAddresses returns, by node, the addresses of the pods in namespaces that have a NetworkPolicy.
+func (h *Handler) guardedAddresses() map[string][]v1.PodIP {
+	guarded, namespaces := map[string][]v1.PodIP{}, sets.New[string]()
 	policies, _ := h.Policies.List(labels.Everything())
 	for _, p := range policies {
 		namespaces.Insert(p.Namespace)
@@ -131,10 +146,10 @@ func (h *Handler) otherNodes(home string) sets.Set[string] {
 	for namespace := range namespaces {
 		pods, _ := h.Pods.Pods(namespace).List(labels.Everything())
 		for _, p := range pods {
-			nodes.Insert(p.Spec.NodeName)
+			guarded[p.Spec.NodeName] = append(guarded[p.Spec.NodeName], p.Status.PodIPs...)
 		}
 	}
-	return nodes.Delete("")
+	return guarded
 }
 
 // query returns each node's part of a record, or nil for a node that did not respond.

@@ -3,6 +3,7 @@ package observed
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/authentication/serviceaccount"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	networkinglisters "k8s.io/client-go/listers/networking/v1"
@@ -33,7 +35,7 @@ func TestEachNodeContributesOnlyWhatItCanHaveSeen(t *testing.T) {
 	db := metav1.ObjectMeta{Namespace: "db", Name: "db"}
 	h := &Handler{
 		Nodes:    corelisters.NewNodeLister(indexOf(nodes...)),
-		Pods:     corelisters.NewPodLister(indexOf(&v1.Pod{ObjectMeta: db, Spec: v1.PodSpec{NodeName: "destination"}})),
+		Pods:     corelisters.NewPodLister(indexOf(&v1.Pod{ObjectMeta: db, Spec: v1.PodSpec{NodeName: "destination"}, Status: v1.PodStatus{PodIPs: []v1.PodIP{{IP: "10.42.0.9"}}}})),
 		Policies: networkinglisters.NewNetworkPolicyLister(indexOf(&networkingv1.NetworkPolicy{ObjectMeta: db})),
 		Servers:  func() []string { return []string{"server1", "server2", "silent"} },
 		Authorizer: authorizer.AuthorizerFunc(func(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
@@ -47,7 +49,7 @@ func TestEachNodeContributesOnlyWhatItCanHaveSeen(t *testing.T) {
 				return errors.New("timeout")
 			}
 			for _, f := range []observation.Failure{
-				{Kind: observation.Unresolved}, {Kind: observation.Dropped}, {Kind: "Invented"},
+				{Kind: observation.Unresolved}, {Kind: observation.Dropped, To: netip.MustParseAddrPort("10.42.0.9:80")}, {Kind: "Invented"},
 				{Kind: observation.Forbidden}, {Kind: observation.Forbidden, Request: observation.Request{Verb: "granted"}},
 			} {
 				f.Name = node
@@ -62,10 +64,21 @@ func TestEachNodeContributesOnlyWhatItCanHaveSeen(t *testing.T) {
 		got = append(got, string(o.Kind)+"@"+o.Name)
 	}
 	slices.Sort(got)
-	if want := "Dropped@destination Dropped@home Dropped@server1 Dropped@server2 Forbidden@server1 Forbidden@server2 Unresolved@home"; strings.Join(got, " ") != want {
+	if want := "Dropped@destination Dropped@home Forbidden@server1 Forbidden@server2 Unresolved@home"; strings.Join(got, " ") != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
 	if len(record.Gaps) != 1 || record.Gaps[0].What != "failures on 1 of 5 nodes" {
 		t.Errorf("gaps: %v", record.Gaps)
+	}
+}
+
+func TestOnlyAFinalDenialIsRecorded(t *testing.T) {
+	pod := &serviceaccount.ServiceAccountInfo{Namespace: "shop", Name: "default", PodName: "app", PodUID: "uid"}
+	var got []string
+	for _, verb := range []string{"impersonate-on:user-info:list", "impersonate:user-info", "impersonate", "list"} {
+		Denial(func(_ observation.Pod, o observation.Observation) { got = append(got, o.Request.Verb) }, authorizer.AttributesRecord{User: pod.UserInfo(), Verb: verb})
+	}
+	if !slices.Equal(got, []string{"impersonate", "list"}) {
+		t.Errorf("recorded %v", got)
 	}
 }
