@@ -28,7 +28,7 @@ for what in "$@"; do
     cross) want aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu ;;
     test)
       want ip iproute2; want nft nftables; want iptables-nft-restore iptables; want crun; want wireguard-go
-      want curl; want wget; want ps procps; want losetup mount; want newuidmap uidmap; want pasta passt
+      want curl; want wget; want ps procps; want lsof; want losetup mount; want newuidmap uidmap; want pasta passt
       want nginx nginx-light; want docker-registry; want podman; want dbus-daemon; want systemd-analyze systemd
       want chromium; want mmdebstrap; want mke2fs e2fsprogs; want ssh openssh-client; want qemu-system-x86_64 qemu-system-x86
       # Tests run these programs themselves, on free ports.
@@ -120,9 +120,11 @@ if [[ " $* " = *" dockerd "* && ! -d $docker ]]; then
     if apt-cache show docker-cli 2>/dev/null | grep ^Filename >/dev/null; then packages+=(docker-cli); fi # since Debian 13
     apt-get download -qq -o "APT::Sandbox::User=$(id -un)" "${packages[@]}"
     for package in *.deb; do dpkg --extract "$package" . && rm "$package"; done
-    # Docker 20.10 asks for every capability for a privileged container. Like podman, ask only for those that the host has.
+    # Docker 20.10 requests every capability for a privileged container, which fails on a host that lacks one. On a host
+    # without CAP_SYS_RESOURCE, this daemon's containers go without it too, as podman's do.
     setpriv --dump | grep 'bounding.*sys_resource' >/dev/null || install /dev/stdin usr/bin/runc <<WRAPPER
 #!/bin/sh
+flag= spec=
 for arg; do
   case \$flag in --bundle) spec=\$arg/config.json ;; --process) spec=\$arg ;; esac
   flag=\$arg

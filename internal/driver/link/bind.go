@@ -2,9 +2,12 @@ package link
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
+	"runtime"
+	"time"
 )
 
 var ipv4Loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
@@ -68,11 +71,25 @@ func (b *binding) add(addr netip.Addr) error {
 		}
 		return err
 	}
+	// The registry is exempt, because macOS's AirPlay receiver has port 5000 of the wildcard address.
+	if !b.Private && wouldShadow(at) {
+		return fmt.Errorf("listen %s %s: address already in use", network, at)
+	}
 	l, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at))
 	if err == nil {
 		b.streams, b.Port = append(b.streams, l), l.Addr().(*net.TCPAddr).AddrPort().Port()
 	}
 	return err
+}
+
+// wouldShadow reports whether another program accepts connections to a loopback address. Unlike Linux, macOS and Windows
+// would let a Service take them from a program that listens on the wildcard address.
+func wouldShadow(at netip.AddrPort) bool {
+	if runtime.GOOS == "linux" || at.Port() == 0 || !at.Addr().IsLoopback() {
+		return false
+	}
+	conn, err := net.DialTimeout("tcp", at.String(), 100*time.Millisecond)
+	return err == nil && conn.Close() == nil
 }
 
 func (b *binding) close() {

@@ -60,15 +60,25 @@ func (c *Conn) upload(ctx context.Context, local, remote string, written *[]stri
 	size := int64(-1)
 	if info.Mode().IsRegular() {
 		size = info.Size()
+	} else if info.Mode()&fs.ModeDevice != 0 { // it may be endless
+		return fmt.Errorf("%s is a device, not a file", local)
 	}
 	if err := c.Put(ctx, File{remote, info.Mode(), size, info.ModTime()}, f); err != nil || !info.IsDir() {
 		return err
 	}
 	names, err := f.Readdirnames(0)
 	for i := 0; err == nil && i < len(names); i++ {
-		err = c.upload(ctx, filepath.Join(local, names[i]), path.Join(remote, names[i]), written)
+		if entry := filepath.Join(local, names[i]); !lacksContent(entry) {
+			err = c.upload(ctx, entry, path.Join(remote, names[i]), written)
+		}
 	}
 	return err
+}
+
+// lacksContent reports whether a directory's entry is a pipe, a socket, a device, or a dangling link such as an editor's lock.
+func lacksContent(path string) bool {
+	info, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket|fs.ModeDevice) != 0
 }
 
 // Download replaces a local file with a private copy of the peer's, unless the transfer fails.

@@ -24,7 +24,7 @@ type Endpoint struct {
 	Addr netip.Addr // the zero value is localhost, in both IP families
 	Port uint16
 	UDP  bool
-	// Private admits only root and the listener's user, on systems that can identify a client.
+	// Private admits only the listener's user and, on Linux, root.
 	Private bool
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -134,5 +135,48 @@ func TestTransfersReplaceFilesOnlyWhenComplete(t *testing.T) {
 	must(0, client.Download(ctx, remote+"/new", file+"2"))
 	if got := string(must(os.ReadFile(file))) + string(must(os.ReadFile(file+"2"))); got != "texttext" || len(must(os.ReadDir(remote))) != 1 {
 		t.Errorf("got %q and %v", got, must(os.ReadDir(remote)))
+	}
+}
+
+func TestUploadLeavesOutWhatHasNoContent(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("symbolic links need privileges")
+	}
+	client, _ := connected(t)
+	local, remote := t.TempDir(), t.TempDir()
+	must(0, errors.Join(os.WriteFile(local+"/a", nil, 0o600), os.Symlink("nowhere", local+"/.#a"), os.Symlink(os.DevNull, local+"/null")))
+	if err := client.Upload(t.Context(), local, remote); err != nil || len(must(os.ReadDir(remote))) != 1 {
+		t.Errorf("got %v, %v", must(os.ReadDir(remote)), err)
+	}
+	if client.Upload(t.Context(), os.DevNull, remote+"/b") == nil {
+		t.Error("a device was copied")
+	}
+}
+
+func localConnection(t *testing.T, addr netip.Addr) (client, accepted net.Conn) {
+	l := must(net.Listen("tcp", netip.AddrPortFrom(addr, 0).String()))
+	defer l.Close()
+	client = must(net.Dial("tcp", l.Addr().String()))
+	accepted = must(l.Accept())
+	t.Cleanup(func() { client.Close(); accepted.Close() })
+	return client, accepted
+}
+
+func TestPrivatePortAdmitsOnlyAnIdentifiedClient(t *testing.T) {
+	for _, addr := range loopbacks() {
+		client, accepted := localConnection(t, addr)
+		own := Endpoint{Private: true}.admits(accepted)
+		must(0, errors.Join(client.(*net.TCPConn).SetLinger(0), client.Close()))
+		if gone := (Endpoint{Private: true}).admits(accepted); !own || gone {
+			t.Errorf("%s: own client: %v, one without a socket: %v", addr, own, gone)
+		}
+	}
+}
+
+func TestPortOfAWildcardListenerIsNotAvailable(t *testing.T) {
+	l := must(net.Listen("tcp", ":0"))
+	defer l.Close()
+	if Available(uint16(l.Addr().(*net.TCPAddr).Port)) {
+		t.Error("a forward would take its local clients")
 	}
 }

@@ -1,8 +1,11 @@
-//go:build !linux
+//go:build !linux && !windows
 
 package link
 
-import "net"
+import (
+	"net"
+	"os"
+)
 
-// isOwn admits every local user, as the ports that Docker Desktop publishes do.
-func isOwn(net.Conn) bool { return true }
+// isOwn reports whether a local client is a process of this user.
+func isOwn(client net.Conn) bool { return userHolds("/usr/sbin/lsof", os.Geteuid(), client) }
