@@ -255,8 +255,8 @@ outside-test: setup build ## run other projects' e2e suites through the kind com
 clients: ## compile and vet the client and proatest for macOS and Windows
 	for platform in darwin-arm64 windows-amd64; do \
 		export GOOS=$${platform%-*} GOARCH=$${platform#*-} CGO_ENABLED=0; \
-		go build -tags $(CLIENT_TAGS) -o bin/$$platform/ ./cmd/proa && \
-		go vet -tags $(CLIENT_TAGS) ./cmd/proa ./pkg/proatest ./internal/driver{,/daemon,/link} || exit; \
+		VERSION=$(VERSION) hack/client.sh $$platform bin/$$platform/proa$$(go env GOEXE) && \
+		go vet -tags $(CLIENT_TAGS) ./cmd/proa ./pkg/proatest ./internal/driver{,/daemon,/link} ./internal/kind/... || exit; \
 	done
 
 .PHONY: driver-test machine-test-driver

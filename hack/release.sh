@@ -69,6 +69,8 @@ for arch in "${archs[@]}"; do package "$arch"; done
 for platform in ${CLIENTS-darwin-arm64 darwin-amd64 windows-amd64}; do client "$platform"; done
 packaging/formula.sh "$VERSION" dist >dist/proa.rb
 go run ./hack/dist image -version "$VERSION" -o dist/proa-image.tar "${archs[@]/#/dist/}"
+for arch in "${archs[@]}"; do gzip -n <"dist/$arch/image.tar" >"dist/proa-image-$arch.tar.gz"; done
+rm dist/*/image.tar
 
 if cat dist/*/libraries | hack/libraries.sh sources dist/lgpl-sources; then
   git archive --prefix=proa/ HEAD | gzip -n >dist/lgpl-sources/proa.tar.gz

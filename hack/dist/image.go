@@ -18,7 +18,8 @@ import (
 )
 
 // writeImage writes the container image as an OCI archive. Each argument is a directory that is named after an
-// architecture and holds its binary and licenses.
+// architecture and holds its binary and licenses. It gets image.tar, because Docker's classic image store cannot load
+// an OCI archive.
 func writeImage(args []string) error {
 	flags := flag.NewFlagSet("image", flag.ExitOnError)
 	version := flags.String("version", "", "release version")
@@ -39,6 +40,9 @@ func writeImage(args []string) error {
 			Layers:   []imagetest.Layer{base, layer}, Config: imageConfig(*version), Level: gzip.DefaultCompression,
 		})
 		if err != nil {
+			return err
+		}
+		if err := writeDockerArchive(image, filepath.Join(dir, "image.tar"), *version); err != nil {
 			return err
 		}
 		images = append(images, image)
@@ -137,9 +141,13 @@ func writeDevelopmentImage(args []string) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.Create(*output)
+	return writeDockerArchive(image, *output, *version)
+}
+
+func writeDockerArchive(image *imagetest.Built, path, version string) error {
+	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(image.WriteDockerArchive(f, driver.Repository+":"+*version), f.Close())
+	return errors.Join(image.WriteDockerArchive(f, driver.Repository+":"+version), f.Close())
 }
