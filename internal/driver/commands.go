@@ -65,10 +65,10 @@ func Commands() map[string]Command {
 		"image cache save":    {creates: true, operands: output, Intent: read, ValueFlags: []string{}},
 		"image cache restore": {creates: true, operands: input, Intent: images, ValueFlags: []string{}},
 
-		"doctor": {creates: true, Intent: read},
+		"doctor": {run: (*cluster).doctor, creates: true, Intent: read},
 		"status": {Intent: read}, "settings": {Intent: read}, "why": {Intent: read}, "timeline": {Intent: read},
 		"image ls": {Intent: read}, "node list": {Intent: read}, "pod-cidr list": {Intent: read}, "credential list": {Intent: read}, "keys status": {Intent: read},
-		"node remove": {Intent: destroy}, "recover": {Intent: destroy},
+		"node remove": {Intent: destroy}, "recover": {run: (*cluster).unsupported, Intent: destroy},
 		"node": {}, "pod-cidr": {}, "credential": {}, "quickstart": {}, "resume": {},
 		"token": {run: (*cluster).unsupported},
 
@@ -146,6 +146,7 @@ func parseLine(words []string) commandLine {
 	if line.path == "down" && line.isSet("purge") {
 		line.Intent, line.creates = inventory.Destroy, true
 	}
+	line.creates = line.creates || line.path == "settings" && line.isSet("schema")
 	if line.run == nil {
 		line.run = (*cluster).pass
 	}

@@ -106,7 +106,7 @@ func (c *cluster) findImage(ctx context.Context) (err error) {
 	name = cmp.Or(name, Repository+":"+version.Proa)
 	image, err := c.Daemon.Image(ctx, c.Err, name)
 	if err != nil {
-		return fmt.Errorf("the image %s is missing, and cannot be pulled: load the release's proa-image.tar with `%s load`, or set $%s to a mirror. For a build from source, run `make image`\n%w", name, c.Daemon, ImageEnv, err)
+		return fmt.Errorf("the image %s is missing, and cannot be pulled: download the release's proa-image-%s.tar.gz for `%s load --input`, or set $%s to a mirror. For a build from source, run `make image`\n%w", name, runtime.GOARCH, c.Daemon, ImageEnv, err)
 	}
 	if has := image.Config.Labels[ocispec.AnnotationVersion]; has != version.Proa {
 		return fmt.Errorf("the image %s has proa %s, but this client is %s: set $%s to an image of that version, or unset it", name, cmp.Or(has, "of no known version"), version.Proa, ImageEnv)
@@ -150,11 +150,9 @@ func csvField(text string) string {
 func (c *cluster) start(ctx context.Context, mounts []string) (err error) {
 	ctx = context.WithoutCancel(ctx) // the daemon would go on, and the container would not be recorded
 	if c.Container != "" && (c.container.Image != c.image.ID || !slices.Equal(mounts, c.Mounts)) {
-		fmt.Fprintln(c.Err, "Replacing the container, because its image or mounts have changed; the cluster is kept, except for hostPath data outside the mounts")
-		if _, err := c.Daemon.Run(ctx, "rm", c.Container); err != nil {
+		if err := c.removeForReplacement(ctx); err != nil {
 			return err
 		}
-		c.Container = ""
 	}
 	if c.Container != "" {
 		_, err = c.Daemon.Run(ctx, "start", c.Container)

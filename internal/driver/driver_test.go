@@ -151,3 +151,11 @@ func TestForwarderLock(t *testing.T) {
 		t.Error("still locked")
 	}
 }
+
+func TestReplacementFindsOnlyUsersFiles(t *testing.T) {
+	const changes = "C /var\nA /var/lib/proa.d\nA /var/log/pods\nA /var/log/pods/a\nA /host\nA /host/src\nA /host/gone\nA /host/gone/a\r\n" +
+		"A /tmp/session-1/x\nA /tmp/my data\nA /runs\nA /data\nA /data/db"
+	if got := fmt.Sprint(usersFiles(changes, []string{"/src"})); got != "[/data/db /host/gone/a /runs /tmp/my data]" {
+		t.Error(got)
+	}
+}

@@ -12,11 +12,14 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/proa-project/proa/internal/driver/daemon"
 	"github.com/proa-project/proa/internal/driver/link"
 )
 
 const (
 	reconnectDelay = 2 * time.Second
+	// handoverTimeout bounds the wait for a predecessor that is losing its connection.
+	handoverTimeout = 5 * time.Second
 	// maxFailures ends the forwarder of an unreachable daemon. The next command starts another one.
 	maxFailures = 150
 )
@@ -34,6 +37,7 @@ func (c *cluster) startForwarder() error {
 	defer log.Close()
 	cmd := exec.Command(self, forwarderCommand, "--name", c.name, "--driver", string(c.Daemon))
 	cmd.Args[0] = "proa" // the binary may be called kubectl or kind
+	cmd.Env = daemon.Environment()
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = statePath(""), log, log, detached()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the port forwarder: %w", err)
@@ -52,29 +56,40 @@ func (s *session) awaitPorts(ctx context.Context) error {
 // forward is that process. It reconnects as long as the container runs. An ephemeral cluster ends with the connection,
 // which ends with the cluster's owner.
 func (c *cluster) forward(ctx context.Context, _ commandLine) error {
-	unlock, err := lock(ctx, c.file(forwarderLock), time.Second) // isForwarded holds it for a moment
+	if c.Owner != 0 {
+		return c.asForwarder(ctx, c.forwardEphemeral)
+	}
+	own, reachable := c.Container, true
+	for failures := 0; failures < maxFailures && ctx.Err() == nil; failures++ {
+		if began := time.Now(); reachable {
+			err := c.asForwarder(ctx, c.publish)
+			if errors.Is(err, errLocked) {
+				return err
+			}
+			if fmt.Fprintln(c.Err, err); time.Since(began) > time.Minute {
+				failures = 0
+			}
+		}
+		time.Sleep(min(time.Duration(failures+1)*reconnectDelay/20, reconnectDelay)) // a stopping container still counts as running
+		if latest, err := loadRecord(c.name); err != nil || latest.Container != own {
+			return err
+		}
+		if reachable = c.find(ctx) == nil; reachable && (c.Container != own || !c.container.State.Running) {
+			return nil
+		}
+	}
+	return nil
+}
+
+// asForwarder calls f with the lock that isForwarded tests. Between connections the lock is free, so that commands
+// contact the daemon themselves, and report why they cannot.
+func (c *cluster) asForwarder(ctx context.Context, f func(context.Context) error) error {
+	unlock, err := lock(ctx, c.file(forwarderLock), handoverTimeout)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if c.Owner != 0 {
-		return c.forwardEphemeral(ctx)
-	}
-	for failures := 0; failures < maxFailures && ctx.Err() == nil; failures++ {
-		began := time.Now()
-		fmt.Fprintln(c.Err, c.publish(ctx))
-		if time.Since(began) > time.Minute {
-			failures = 0
-		}
-		if c.record, err = loadRecord(c.name); err != nil || c.Address == "" {
-			return err
-		}
-		if c.find(ctx) == nil && !c.container.State.Running {
-			return nil
-		}
-		time.Sleep(min(time.Duration(failures)*reconnectDelay/20, reconnectDelay)) // a stopping container still counts as running
-	}
-	return nil
+	return f(ctx)
 }
 
 func (c *cluster) forwardEphemeral(ctx context.Context) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -153,7 +154,7 @@ func (c *cluster) kubectl(ctx context.Context, line commandLine) error {
 // reach returns nil once the API server's port is forwarded.
 func (c *cluster) reach(ctx context.Context, line commandLine) error {
 	configured := fspath.Exists(c.file(kubeconfigFile))
-	if configured && isForwarded(c.name) {
+	if configured && isForwarded(c.name) && !c.lacksAPIPort() {
 		return nil
 	}
 	switch err := c.find(ctx); {
@@ -161,8 +162,18 @@ func (c *cluster) reach(ctx context.Context, line commandLine) error {
 		return err
 	case !c.exists():
 		return c.errMissing()
-	case !c.container.State.Running || !configured:
-		return fmt.Errorf("the cluster %q is not running: start it with %s", c.name, c.advice("up"))
+	case c.container.State.Running && configured:
+		if err := c.within(ctx, line, func(s *session) error { return s.awaitPorts(ctx) }); !c.lacksAPIPort() {
+			return nil
+		} else if err != nil {
+			return err
+		}
 	}
-	return c.within(ctx, line, func(*session) error { return nil })
+	return fmt.Errorf("the cluster %q is not running: start it with %s", c.name, c.advice("up"))
+}
+
+// lacksAPIPort reports whether nothing listens at the API server's port, as after a plain `docker start`.
+func (c *cluster) lacksAPIPort() bool {
+	l, err := net.Listen("tcp4", fmt.Sprint("127.0.0.1:", c.APIPort))
+	return err == nil && l.Close() == nil && c.APIPort != 0
 }

@@ -109,7 +109,7 @@ func (l commandLine) useOf(a argument) use {
 		return input
 	case a.flag == "export":
 		return output
-	case l.path == "restore" && !fspath.Exists(a.value) && filepath.Base(a.value) == a.value: // a snapshot
+	case l.path == "restore" && !fspath.Exists(a.value) && (filepath.Base(a.value) == a.value || strings.HasPrefix(a.value, link.DefaultData)): // a snapshot
 	case a.flag == "":
 		return l.operands
 	}
@@ -136,6 +136,14 @@ func (s *session) provide(ctx context.Context, local string, use use) (remote st
 func (c *cluster) supportBundle(ctx context.Context, line commandLine) error {
 	if len(line.values("")) == 0 {
 		line = line.with(operand(time.Now().Format("proa-support-20060102-150405.tar.gz")))
+	}
+	return c.pass(ctx, line)
+}
+
+// doctor checks the daemon before the container.
+func (c *cluster) doctor(ctx context.Context, line commandLine) error {
+	if err := c.Daemon.Check(ctx); err != nil {
+		return err
 	}
 	return c.pass(ctx, line)
 }

@@ -62,6 +62,8 @@ func (p *filePlan) place(setting, local string) (string, error) {
 	case setting == "from" || setting == "images":
 		p.once = append(p.once, local)
 		return p.copiedTo(local), nil
+	case info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice|fs.ModeSocket) != 0:
+		return "", fmt.Errorf("%s is not a regular file, so it cannot be copied to the container at each start", local)
 	case info.IsDir() && p.mount(local) == nil:
 		return mountedAt(local), nil
 	case info.IsDir():

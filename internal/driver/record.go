@@ -116,7 +116,7 @@ func lock(ctx context.Context, path string, timeout time.Duration) (unlock func(
 	}
 }
 
-// isForwarded reports whether a cluster's forwarder is running, which it does as long as the container.
+// isForwarded reports whether a cluster's forwarder is connected, which it is as long as the container runs.
 func isForwarded(name string) bool { return isLocked(statePath(name + forwarderLock)) }
 
 func isLocked(path string) bool {

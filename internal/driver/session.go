@@ -22,6 +22,9 @@ import (
 // closeTimeout bounds the wait for the daemon's CLI after a session has ended.
 const closeTimeout = 10 * time.Second
 
+// noDetachKeys keeps podman from looking for Ctrl-P in the stream, which it does even without a terminal.
+const noDetachKeys = "--detach-keys="
+
 // session is a connection to the gateway.
 type session struct {
 	*link.Conn
@@ -42,7 +45,7 @@ func (c *cluster) connect(ctx context.Context) (*session, error) {
 }
 
 func (c *cluster) connectRunning(ctx context.Context) (*session, error) {
-	s, err := c.open(ctx, "exec", "--interactive", c.Container, link.Gateway, "session")
+	s, err := c.open(ctx, "exec", "--interactive", noDetachKeys, c.Container, link.Gateway, "session")
 	if errors.As(err, new(link.VersionError)) {
 		err = fmt.Errorf("%w. To switch the cluster to this version, run %s and %s", err, c.advice("down"), c.advice("up"))
 	}
@@ -53,7 +56,7 @@ func (c *cluster) connectTemporary(ctx context.Context, mounts []string) (*sessi
 	if err := c.findImage(ctx); err != nil {
 		return nil, err
 	}
-	return c.open(ctx, append(c.hostFlags(mounts), "--rm", "--interactive", "--log-driver=none", c.image.ID, "session")...)
+	return c.open(ctx, append(c.hostFlags(mounts), "--rm", "--interactive", noDetachKeys, "--log-driver=none", c.image.ID, "session")...)
 }
 
 func (c *cluster) open(ctx context.Context, args ...string) (*session, error) {

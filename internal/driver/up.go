@@ -71,7 +71,7 @@ func (c *cluster) plan(ctx context.Context, r *upRequest) (p startPlan, err erro
 	p.files.mounts = slices.DeleteFunc(slices.Clone(c.Mounts), func(local string) bool {
 		gone := !c.container.State.Running && !fspath.Exists(local)
 		if gone {
-			c.warn("%s no longer exists, so it is not mounted", local)
+			c.warn("%s no longer exists, so it is not mounted until a flag or proa.yaml names it again", local)
 		}
 		return gone
 	})
@@ -229,8 +229,12 @@ func (s *session) discard(ctx context.Context, path string) {
 // rollBack stops the container after a failed start, unless the server is running. It also removes the container if
 // that leaves no cluster behind.
 func (c *cluster) rollBack(ctx context.Context, isNew bool) error {
+	own := c.Container
 	if err := c.find(ctx); err != nil {
 		return err
+	}
+	if isNew && c.container.State.Running && c.Container != own { // another client of the daemon has taken the name
+		return c.forget(ctx)
 	}
 	if c.container.State.Running && !c.isEphemeral() {
 		s, err := c.connect(ctx)

@@ -10,7 +10,7 @@ import (
 // TestDriver covers what the tutorial does not. The steps share one cluster.
 func TestDriver(t *testing.T) {
 	d := newDesk(t)
-	d.expect(`is Ready.*context "proa-dev".*Loading busybox:1 from`, `proa up --name dev; proa image load busybox:1
+	d.expect(`is Ready.*context "proa-dev".*Loading busybox:1 from`, `DOCKER_DEFAULT_PLATFORM=linux/s390x proa up --name dev; proa image load busybox:1
 		kubectl run web --image busybox:1 -- sh -c 'trap exit TERM; echo hello >/tmp/index.html; httpd -h /tmp; sleep 9999 & wait'
 		kubectl wait --for=condition=Ready pod/web --timeout=2m`)
 	if t.Failed() {
@@ -24,6 +24,7 @@ func TestDriver(t *testing.T) {
 	d.step("ephemeral", ephemeral)
 	d.step("proatest", library)
 	d.step("kind", kind)
+	d.step("replacement", replacement)
 	d.step("version", otherVersion)
 	d.step("local", localDaemon)
 	d.expect(`context "proa-dev" is removed`, `proa down --purge --name dev; proa list | fails grep proa-
@@ -37,6 +38,7 @@ func failures(d desk) {
 	d.expect("port 6444 is in use", "fails proa up --name a --api-port 6444")
 	d.expect("bad.yaml: line 3: controllers", `printf "${header}controllers: [nonsense]" >bad.yaml; fails proa up --name a -f bad.yaml`)
 	d.expect(`no cluster named "a"`, "fails proa status --name a")
+	d.expect("/dev/stdin is not a regular file", "echo | fails proa up --name a --config /dev/stdin")
 	d.expect("unknown flag: --prge.*web +1/1", "fails proa down --name dev --prge; kubectl get pods")
 }
 
@@ -58,6 +60,7 @@ func commands(d desk) {
 	d.expect("\x1b\\[", "TERM=xterm script -qec 'proa timeline web' /dev/null")
 	d.expect("pod/web", "proa kubeconfig --cluster dev --name alice >alice; kubectl --kubeconfig alice get pods -o name")
 	d.expect("library/a:1.*library/b:1", "proa image import --name a:1 busybox.tar; proa image import - --name b:1 <busybox.tar")
+	d.expect("json-schema.org", "proa settings --name none --schema >schema; head -3 schema")
 	d.expect("status.json", "proa support-bundle; tar tf proa-support-*.tar.gz")
 	d.expect("restored|layer", "proa image cache save - >cache; proa image cache restore cache")
 }
@@ -81,6 +84,7 @@ func files(d desk) {
 		unset PROA_DRIVER; proa up -f project/proa.yaml; eventually curl -sf localhost:8300
 		kubectl get nodes -o jsonpath='pods={..capacity.pods}'`)
 	d.expect("cannot get more mounts", "fails proa up --name files --mount $shared:/data")
+	d.expect("is not running: start it with `proa up --name files`", "docker restart proa-files; fails proa kubectl --name files get nodes")
 	d.expect("config: /var/reader/project/kubelet.yaml", "proa down --name files; proa settings --name files")
 	// The cluster is in the volumes, so it survives its container.
 	d.expect("files +stopped.*from the laptop.*44", `docker rm proa-files; proa list; sed -i s/33/44/ project/kubelet.yaml; proa up --name files
@@ -103,6 +107,15 @@ func library(d desk) {
 func kind(d desk) {
 	d.expect("ci\n.*ci-control-plane +Ready", `export PROA_KIND_MODE=docker; proa kind create cluster --name ci; proa kind get clusters
 		proa kind load docker-image busybox:1 --name ci; kubectl --context kind-ci get nodes; proa kind delete cluster --name ci`)
+}
+
+// replacement checks that a new mount replaces the container only if that loses nothing.
+func replacement(d desk) {
+	d.expect("Replacing the container.*is Ready", `mkdir $shared/a $shared/b; proa down --name dev; proa up --name dev --mount $shared/a:/a
+		echo '{apiVersion: v1, kind: Pod, metadata: {name: writer}, spec: {restartPolicy: Never, volumes: [{name: v, hostPath: {path: /data, type: DirectoryOrCreate}}], containers: [{name: c, image: "busybox:1", command: [sh, -c, echo precious >/v/db], volumeMounts: [{name: v, mountPath: /v}]}]}}' | sed '1i ---' | kubectl create -f -
+		kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/writer --timeout=2m`)
+	d.expect(`would lose .*\["/data/db"\].*precious.*pod/web`, `proa down --name dev; fails proa up --name dev --mount $shared/b:/data
+		docker cp proa-dev:/data/db $shared/b; docker rm proa-dev; cat $shared/b/db; proa up --name dev --mount $shared/b:/data; kubectl get pods -o name`)
 }
 
 // otherVersion checks that a client of another version gives advice, and can follow it.

@@ -38,13 +38,18 @@ func driverFromOutside(s *session, build string) error {
 		return nil
 	}
 	defer s.expect("down --purge removes the container and the context", "(?s)are removed.*is removed from", "proa down --purge")
-	if !s.expect("up starts a cluster", `(?s)is Ready.*context "proa-dev"`, "proa up --driver docker --registry=15000") {
+	if !s.expect("up starts a cluster", `(?s)is Ready.*context "proa-dev"`, "proa up --driver docker --registry=15000 --nodes 2") {
 		return nil
 	}
 	s.expect("the daemon pushes to the registry", "digest: sha256", "docker tag busybox:1 localhost:15000/web:1; docker push localhost:15000/web:1")
 	s.expect("a LoadBalancer appears on this host's localhost", "\nhello\n", `proa kubectl run web --image localhost:15000/web:1 -- sh -c 'trap exit TERM; echo hello >/tmp/index.html; httpd -h /tmp; sleep 9999 & wait'
 		proa kubectl expose pod web --type LoadBalancer --port 18080 --target-port 80
 		curl -fs --max-time 10 --retry 100 --retry-delay 3 --retry-all-errors http://localhost:18080`)
+	s.expect("a pod on the other node reaches the Service, and has its memory limit", "\n67108864\nhello\n", `other=$(proa kubectl get nodes -o name | grep -vx "node/$(proa kubectl get pod web -o 'jsonpath={.spec.nodeName}')")
+		proa kubectl run client --image localhost:15000/web:1 --restart Never --override-type strategic \
+			--overrides '{"spec": {"nodeName": "'${other#node/}'", "containers": [{"name": "client", "resources": {"limits": {"memory": "64Mi"}}}]}}' \
+			-- sh -c 'cat /sys/fs/cgroup/memory.max; wget -qO- $WEB_SERVICE_HOST:18080'
+		proa kubectl wait pod/client '--for=jsonpath={.status.phase}=Succeeded' --timeout 5m; proa kubectl logs client`)
 	s.expect("backup writes a file on this host", "(?s)is written.*here", "proa backup b.tar.zst && test -s b.tar.zst && echo here")
 	return nil
 }

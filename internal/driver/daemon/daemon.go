@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -45,8 +46,21 @@ func Installed() Daemon {
 // Command returns a command of the CLI.
 func (d Daemon) Command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, string(d), args...)
+	// Users of Apple silicon often select amd64 for their own images, but a node cannot run under emulation.
+	cmd.Env = append(os.Environ(), "DOCKER_DEFAULT_PLATFORM=")
 	cmd.WaitDelay = time.Second
 	return cmd
+}
+
+// Environment returns this process's environment for a child that runs the CLI from another directory.
+func Environment() []string {
+	env := os.Environ()
+	for _, name := range []string{"DOCKER_CONFIG", "DOCKER_CERT_PATH", "CONTAINERS_CONF", "CONTAINER_SSHKEY"} {
+		if path, err := filepath.Abs(os.Getenv(name)); err == nil && os.Getenv(name) != "" {
+			env = append(env, name+"="+path)
+		}
+	}
+	return env
 }
 
 // Run runs a command, and returns its trimmed output.
