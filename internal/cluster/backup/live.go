@@ -26,7 +26,7 @@ type Live struct {
 }
 
 // Write writes a backup of the cluster to w.
-func (s Live) Write(ctx context.Context, w io.Writer, volumes bool) error {
+func (s Live) Write(ctx context.Context, w io.Writer, volumes, imageArchives bool) error {
 	switch {
 	case s.Cluster.Server != "" && volumes:
 		return s.WriteVolumes(ctx, w)
@@ -44,7 +44,7 @@ func (s Live) Write(ctx context.Context, w io.Writer, volumes bool) error {
 		return err
 	}
 	return Write(ctx, w, Source{
-		Layout: s.Layout, EncryptionFile: encryption,
+		Layout: s.Layout, EncryptionFile: encryption, ImageArchives: imageArchives,
 		Info: Info{
 			Format: layout.Format, Version: version.Proa, Cluster: s.Cluster.ID, Node: s.Cluster.Node, Created: time.Now().UTC(), Volumes: volumes,
 			Servers: s.Servers(),
@@ -65,7 +65,7 @@ func (s Live) Schedule(interval time.Duration, log *slog.Logger) Schedule {
 	return Schedule{
 		Dir: s.Layout.Snapshots(), Interval: interval, Foreign: s.Layout.Predates, Now: time.Now, Log: log,
 		Write: func(ctx context.Context, path string) error {
-			_, err := WriteFile(path, func(w io.Writer) error { return s.Write(ctx, w, false) })
+			_, err := WriteFile(path, func(w io.Writer) error { return s.Write(ctx, w, false, false) })
 			return err
 		},
 	}

@@ -114,7 +114,7 @@ func stage(ctx context.Context, c RestoreConfig) (Info, error) {
 		c.Progress("Restoring etcd")
 		err = errors.Join(c.Database(snapshot, filepath.Join(staging, "etcd")), os.Remove(snapshot))
 	}
-	return info, errors.Join(err, stageFlags(info.Flags, c.Layout, Staging(c.Layout)), ctx.Err())
+	return info, errors.Join(err, keepImageArchives(c.Layout), stageFlags(info.Flags, c.Layout, Staging(c.Layout)), ctx.Err())
 }
 
 // fits returns an error if the backup is of a newer format, or if the directory holds another
@@ -152,7 +152,7 @@ func removeUnwanted(l layout.Layout, staging string) error {
 // user's configuration files are restored only if they are missing or empty.
 func wanted(path string) bool {
 	entry, _ := layout.Lookup(filepath.Base(path))
-	return entry.Has(layout.Identity) || entry.Has(layout.Saved) && isLost(path)
+	return entry.Has(layout.Identity) || (entry.Has(layout.Saved) || filepath.Base(path) == archivesName) && isLost(path)
 }
 
 // isLost reports whether the file at path is missing or empty.

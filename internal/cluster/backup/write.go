@@ -52,6 +52,8 @@ type Source struct {
 	// EncryptionFile is the EncryptionConfiguration in use, without which the secrets in
 	// the backup can't be read. It may lie outside of the data directory.
 	EncryptionFile string
+	// ImageArchives includes the images to import, which are too large for every snapshot.
+	ImageArchives bool
 }
 
 const (
@@ -106,6 +108,11 @@ func (a *archive) write(src Source) error {
 	}
 	if err := a.settings(src); err != nil {
 		return err
+	}
+	if src.ImageArchives {
+		if err := a.imageArchives(src.Layout.ImageArchives()); err != nil {
+			return err
+		}
 	}
 	if src.Info.Volumes {
 		return a.tree(src.Layout.Storage(), volumesName)

@@ -12,8 +12,8 @@ import (
 // backupError is the HTTP trailer that carries the error of a backup that failed mid-stream.
 const backupError = "Proa-Error"
 
-// HandleBackup adds GET /backup?volumes=BOOL to mux. The backup callback writes the archive to w.
-func HandleBackup(mux *http.ServeMux, backup func(ctx context.Context, w io.Writer, volumes bool) error) {
+// HandleBackup adds GET /backup?volumes=BOOL[&imageArchives=false] to mux. The backup callback writes the archive to w.
+func HandleBackup(mux *http.ServeMux, backup func(ctx context.Context, w io.Writer, volumes, imageArchives bool) error) {
 	mux.HandleFunc("GET /backup", func(w http.ResponseWriter, r *http.Request) {
 		volumes, err := strconv.ParseBool(r.URL.Query().Get("volumes"))
 		if err != nil {
@@ -21,7 +21,7 @@ func HandleBackup(mux *http.ServeMux, backup func(ctx context.Context, w io.Writ
 			return
 		}
 		w.Header().Set("Trailer", backupError)
-		if err := backup(r.Context(), w, volumes); err != nil {
+		if err := backup(r.Context(), w, volumes, r.URL.Query().Get("imageArchives") != "false"); err != nil {
 			w.Header().Set(backupError, strings.ReplaceAll(err.Error(), "\n", " "))
 		}
 	})
@@ -29,7 +29,16 @@ func HandleBackup(mux *http.ServeMux, backup func(ctx context.Context, w io.Writ
 
 // Backup writes a backup of the running cluster to w, including volume data if volumes is true.
 func (c *Client) Backup(ctx context.Context, w io.Writer, volumes bool) error {
-	resp, err := c.do(ctx, http.MethodGet, "/backup?volumes="+strconv.FormatBool(volumes))
+	return c.backup(ctx, w, "volumes="+strconv.FormatBool(volumes))
+}
+
+// BackupForCopy writes a backup with volumes but without image archives, because a copy shares its template's images.
+func (c *Client) BackupForCopy(ctx context.Context, w io.Writer) error {
+	return c.backup(ctx, w, "volumes=true&imageArchives=false")
+}
+
+func (c *Client) backup(ctx context.Context, w io.Writer, query string) error {
+	resp, err := c.do(ctx, http.MethodGet, "/backup?"+query)
 	if err != nil {
 		return err
 	}

@@ -142,7 +142,7 @@ func (s *source) extract(ctx context.Context, dir string) error {
 	}
 	r, w := io.Pipe()
 	defer r.Close()
-	go func() { w.CloseWithError(control.Dial(s.Control()).Backup(ctx, w, true)) }()
+	go func() { w.CloseWithError(control.Dial(s.Control()).BackupForCopy(ctx, w)) }()
 	_, err := backup.Extract(r, dir)
 	return err
 }

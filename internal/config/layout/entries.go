@@ -79,7 +79,7 @@ var entries = []Entry{
 	{"*.crt *.key *.pem", Input | Inherited, "certificates and keys that the settings refer to", provideAgain},
 	{"certs/ credential-providers/ seccomp/", Input | Inherited, "more certificates, credential provider plugins, seccomp profiles", provideAgain},
 	{"manifests/", Input, "static pods of a local node or an ephemeral cluster", provideAgain},
-	{"image-archives/", Input, "[images to import](../guides/images.md#air-gapped-hosts)", provideAgain},
+	{"image-archives/", Input | Rebuilt, "[images to import](../guides/images.md#air-gapped-hosts)", "`proa restore --settings FILE`; snapshots lack it"},
 	{"snapshots/", Early | Shared, "[automatic snapshots](../guides/backup.md#automatic-snapshots)", "new ones are written"},
 	{"images/", Early | Dedicated, "images, with links into the [image cache](../guides/image-cache.md); writable layers; the [built-in registry](../guides/development.md)", "images are pulled again, or must be pushed again"},
 	{"pods/ node/ log/", Early | Dedicated, "emptyDir volumes, this host's state, logs", "they are recreated, and containers that had already run start again"},
