@@ -39,7 +39,7 @@ func Main(args []string, servers Servers) int {
 	if code, handled := runDriver(ctx, args); handled {
 		return code
 	}
-	root.SetArgs(protectLeadingName(root, args[1:]))
+	root.SetArgs(protectLeadingName(root, migrateArguments(os.Stderr, args[1:])))
 	err := explainUnknown(root, args[1:])
 	if err == nil {
 		err = root.ExecuteContext(ctx)

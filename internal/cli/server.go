@@ -39,7 +39,7 @@ and the images are. Otherwise it neither uses nor changes the saved settings.`,
 
 func runServer(cmd *cobra.Command, findCluster clusterFinder, run config.RunFunc) error {
 	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
-	r, err := readRequest(cmd)
+	r, err := readServerRequest(cmd)
 	if err != nil {
 		return err
 	}
@@ -77,6 +77,19 @@ func runServer(cmd *cobra.Command, findCluster clusterFinder, run config.RunFunc
 		run = checked(run)
 	}
 	return lifecycle.Serve(ctx, progress, r.Config, r.likeUp(progress, run))
+}
+
+// readServerRequest is readRequest, except that an empty --controllers selects none, as in kube-controller-manager. For
+// `proa up`, an empty flag resets the saved setting.
+func readServerRequest(cmd *cobra.Command) (request, error) {
+	const name = "controllers"
+	isSet := cmd.Flags().Changed(name)
+	r, err := readRequest(cmd)
+	if err != nil || !isSet || r.Controllers != nil || r.APIOnly {
+		return r, err
+	}
+	r.values[name] = []string{"scheduler"}
+	return r.over(nil)
 }
 
 // checked validates the settings first, so that a mistake does not leave a new cluster behind.

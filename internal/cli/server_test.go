@@ -2,11 +2,17 @@ package cli
 
 import (
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"k8s.io/apiserver/pkg/server/options"
+
+	"github.com/proa-project/proa/internal/config/persist"
 )
 
 func TestUpPassesItsFlagsToTheServer(t *testing.T) {
@@ -40,5 +46,35 @@ func TestAuditLogsAreRetainedAsUpstream(t *testing.T) {
 	got := requestOf(t, "server").Audit
 	if want := options.NewAuditOptions().LogOptions; got.LogDays != want.MaxAge || got.LogBackups != want.MaxBackups || got.LogMiB != want.MaxSize {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestListElementsReachTheServer(t *testing.T) {
+	r := requestOf(t, "up", `--mount="/a,""b:/c"`, `--manifest-url-header="Accept:a,b"`, `--controllers="*,-job-controller"`)
+	r.Layout.Data = "/data"
+	args := serverArguments("server", r.Config)
+	parsed, _ := persist.ParseCommand(r.Layout, args)
+	if got := requestOf(t, args...).Values(); !reflect.DeepEqual(got, r.Values()) || !reflect.DeepEqual(got, parsed.Flags) || len(r.Controllers) != 2 {
+		t.Errorf("%q: the server has %#v, and %#v is saved", args, got, parsed.Flags)
+	}
+}
+
+func TestAnEmptyListOfControllersSelectsNone(t *testing.T) {
+	for line, want := range map[string][]string{"server": nil, "server --controllers=": {"scheduler"}, "server --controllers= --api-only": nil} {
+		if r, err := readServerRequest(parsedCommand(t, strings.Fields(line)...)); err != nil || !slices.Equal(r.Controllers, want) {
+			t.Errorf("%s: got %q, %v", line, r.Controllers, err)
+		}
+	}
+}
+
+func TestOnlyGeneratedArgumentsAreMigrated(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][3]string{{"server", dir, "0"}, {"agent", dir, "0"}, {"up", dir, "-1"}, {"server", t.TempDir(), "-1"}} {
+		if got := migrateArguments(io.Discard, []string{c[0], "--data-dir", c[1], "--audit-log-maxage=-1"}); got[3] != "--audit-log-maxage="+c[2] {
+			t.Errorf("got %q, want %s", got, c[2])
+		}
 	}
 }

@@ -81,7 +81,10 @@ func Revert(ctx context.Context, progress io.Writer, l layout.Layout, name strin
 		return nil
 	}
 	running.command.Flags[name] = before[name]
-	_, err := apply(ctx, progress, config.Config{Layout: l}, running.command.Arguments(l))
+	s, err := settings.Resolve(running.command.Flags.Only(settings.Saved.Has))
+	if err == nil {
+		_, err = apply(ctx, progress, config.Config{Settings: s, Layout: l}, running.command.Arguments(l))
+	}
 	return err
 }
 

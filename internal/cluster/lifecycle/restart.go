@@ -41,7 +41,7 @@ func Restart(ctx context.Context, progress io.Writer, l layout.Layout) (control.
 	if err != nil {
 		return control.Status{}, fmt.Errorf("the server was left running, because it would fail to start again: %w", err)
 	}
-	migrateUnsavedFlags(ctx, l)
+	keepSettings(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, old.pid) {
 		err = unit.Restart(ctx, progress)
 	} else {
@@ -62,7 +62,7 @@ func StopKeepingPods(ctx context.Context, l layout.Layout) error {
 	if err != nil {
 		return err
 	}
-	migrateUnsavedFlags(ctx, l)
+	keepSettings(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, running.pid) {
 		return unit.Pause(ctx)
 	}

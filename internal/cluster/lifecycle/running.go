@@ -39,7 +39,7 @@ func unusedFlags(running []string, wanted settings.Values) settings.Values {
 	// Join with "=", so that "--flag value" and "--flag=value" look the same.
 	known := "=" + strings.Join(running, "=") + "="
 	return wanted.Only(func(name string) bool {
-		return running != nil && slices.ContainsFunc(wanted[name], func(value string) bool { return !strings.Contains(known, "=--"+name+"="+value+"=") })
+		return running != nil && slices.ContainsFunc(settings.Values{name: wanted[name]}.Arguments(), func(arg string) bool { return !strings.Contains(known, "="+arg+"=") })
 	})
 }
 

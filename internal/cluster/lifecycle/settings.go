@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/control"
@@ -14,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
@@ -40,7 +42,8 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 		// saving them, or if an older release started the server.
 		saved = saved.With(running.command.Flags)
 	case saved == nil:
-		saved = flagsInUnit(l)
+		inUnit, _ := persist.ParseCommand(l, service.For(l).Arguments())
+		saved = inUnit.Flags
 	}
 	return saved.Only(settings.Saved.Has).With(recorded), err
 }
@@ -82,6 +85,23 @@ func saveSettings(warnings io.Writer, l layout.Layout, started persist.Command) 
 	}
 	if err := persist.Save(persist.Path(l), flags); err != nil {
 		fmt.Fprintln(warnings, "Warning: the settings are not saved for the next start:", err)
+	}
+}
+
+// keepSettings ensures that the settings outlive the server and its unit.
+func keepSettings(ctx context.Context, l layout.Layout) {
+	if !l.HoldsCluster() {
+		return
+	}
+	err := migrate.UnsavedFlags(persist.Path(l), func() error {
+		current, err := Settings(ctx, l)
+		if flags := current.Only(settings.Saved.Has); len(flags) > 0 {
+			return persist.Save(persist.Path(l), flags)
+		}
+		return err
+	})
+	if err != nil {
+		slog.Warn("The settings are not saved for the next start", "err", err)
 	}
 }
 

@@ -23,7 +23,7 @@ func Stop(ctx context.Context, l layout.Layout, purge bool) error {
 		return err
 	}
 	if !purge {
-		migrateUnsavedFlags(ctx, l)
+		keepSettings(ctx, l)
 	}
 	if err := errors.Join(service.Stop(ctx, l), stopServer(ctx, l)); err != nil {
 		return err

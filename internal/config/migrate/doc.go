@@ -9,14 +9,12 @@
 //	PrivateHelper      made the helper binaries executable only by root   binaries
 //	PublicSharedMemory let every user enter the pods' /dev/shm            keeper
 //	SysfsInPause       mounted sysfs in the pause process's root          keeper
-//
-// A migration that needs a component's private state is in that component's migrate.go:
-//
-//	migrateUnsavedFlags       kept flags only in the arguments and the unit  cluster/lifecycle
-//	migrateStoreWithoutID     stored no cluster ID in etcd                   controlplane/etcd
-//	migrateStaleSolitary      did not clear the marker when a peer joined    controlplane/etcd
-//	migratePublicContainerDir let every user enter a container's directory   runtime/cri
-//	migrateUnrecordedLayers   did not record a container's layers            runtime/images
+//	UncheckedFlags     saved numbers and addresses that are now rejected  persist
+//	UncheckedArguments passed those values to the server                  cli
+//	UnsavedFlags       kept flags only in the arguments and the unit      lifecycle
+//	StaleSolitary      did not clear the marker when a peer joined        etcd
+//	PublicContainerDir let every user enter a container's directory       cri
+//	UnrecordedLayers   did not record a container's layers                images
 //
 // A field, header or route that an older peer or record lacks is not a migration: its reader documents the default.
 package migrate

@@ -1,11 +1,13 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -50,5 +52,48 @@ func TestPublicSharedMemory(t *testing.T) {
 	err := PublicSharedMemory(dir)
 	if info, _ := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("got %v, %v", info.Mode(), err)
+	}
+}
+
+func TestUncheckedValues(t *testing.T) {
+	for old, want := range map[string]string{
+		"snapshot-interval=-1h0m0s": "0s", "snapshot-interval=1h0m0s": "1h0m0s", "snapshot-interval=soon": "soon",
+		"audit-log-maxage=-1": "0", "audit-log-maxbackup=9999999999": "0", "audit-log-maxsize=-5": "0", "audit-log-maxsize=5": "5",
+		"max-pods=4294967303": "7", "max-pods=-1": "-1", "node-ip=224.0.0.1": "", "node-ip=192.0.2.1": "192.0.2.1", "node-labels=a=-1": "a=-1",
+	} {
+		name, value, _ := strings.Cut(old, "=")
+		flags := map[string][]string{name: {value}}
+		UncheckedFlags(flags)
+		args := UncheckedArguments([]string{"server", "--" + old})
+		if !slices.Equal(flags[name], strings.Fields(want)) || !slices.Equal(args, []string{"server", "--" + name + "=" + want}) {
+			t.Errorf("%s: got %v and %q, want %q", old, flags, args, want)
+		}
+	}
+}
+
+func TestUnrecordedState(t *testing.T) {
+	for _, migration := range []func(string, func() error) error{UnsavedFlags, UnrecordedLayers} {
+		path, writes := filepath.Join(t.TempDir(), "record"), 0
+		write := func() error { writes++; return os.WriteFile(path, nil, 0o600) }
+		if err := errors.Join(migration(path, write), migration(path, write)); err != nil || writes != 1 {
+			t.Errorf("%d writes, %v", writes, err)
+		}
+	}
+}
+
+func TestStaleSolitary(t *testing.T) {
+	for members, want := range map[int]bool{1: false, 2: true} {
+		removed := false
+		if err := StaleSolitary(members, func() error { removed = true; return nil }); err != nil || removed != want {
+			t.Errorf("%d members: removed is %v, %v", members, removed, err)
+		}
+	}
+}
+
+func TestPublicContainerDirMayBeGone(t *testing.T) {
+	for failure, want := range map[error]error{os.ErrNotExist: nil, os.ErrPermission: os.ErrPermission} {
+		if got := PublicContainerDir(func() error { return failure }); !errors.Is(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
 	}
 }

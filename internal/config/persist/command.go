@@ -4,7 +4,9 @@ import (
 	"strings"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // SecretsFlag is the server flag that points to the file of secret settings. Secrets are passed in a file because
@@ -35,8 +37,9 @@ func ParseCommand(l layout.Layout, args []string) (Command, bool) {
 		if !joined || !isFlag {
 			return Command{}, false
 		}
-		c.Flags[name] = append(c.Flags[name], value)
+		c.Flags[name] = append(c.Flags[name], settings.Unquote(name, value))
 	}
+	migrate.UncheckedFlags(c.Flags)
 	if c.Flags[SecretsFlag] != nil {
 		// If the file cannot be read, the secrets are omitted, so a later comparison treats them as changed.
 		secrets, _ := Load(SecretsPath(l))
@@ -44,6 +47,16 @@ func ParseCommand(l layout.Layout, args []string) (Command, bool) {
 		delete(c.Flags, SecretsFlag)
 	}
 	return c, true
+}
+
+// IsCommandOfCluster reports whether args have the form of a Command, and name an existing cluster.
+func IsCommandOfCluster(args []string) bool {
+	if len(args) < 3 {
+		return false
+	}
+	l := layout.Layout{Data: args[2]}
+	c, _ := ParseCommand(l, args)
+	return (c.Name == "server" || c.Name == "agent") && fspath.Exists(l.Cluster())
 }
 
 // HideSecrets moves the secret settings from a server's arguments into a file.

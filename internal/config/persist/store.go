@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
@@ -37,6 +38,7 @@ func Load(path string) (v settings.Values, err error) {
 	if err := atomicfile.ReadJSON(path, &v); err != nil {
 		return nil, fmt.Errorf("read the settings in %s: %w", path, err)
 	}
+	migrate.UncheckedFlags(v)
 	return v, nil
 }
 

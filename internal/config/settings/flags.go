@@ -103,10 +103,21 @@ func (v Values) Fill(flags *pflag.FlagSet) (err error) {
 func (v Values) Arguments() (args []string) {
 	for _, name := range v.Names() {
 		for _, element := range v[name] {
+			if declared()[name].value.isList() && strings.ContainsAny(element, ",\"\n") { // a list's flag takes CSV
+				element = `"` + strings.ReplaceAll(element, `"`, `""`) + `"`
+			}
 			args = append(args, "--"+name+"="+element)
 		}
 	}
 	return args
+}
+
+// Unquote returns the element for which Arguments has written a flag's value.
+func Unquote(name, value string) string {
+	if fields, err := csv.NewReader(strings.NewReader(value)).Read(); err == nil && len(fields) == 1 && declared()[name].value.isList() {
+		return fields[0]
+	}
+	return value
 }
 
 // Flagz is the content of /flagz.

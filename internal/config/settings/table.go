@@ -145,7 +145,7 @@ func networkSettings(s *Settings) []Setting {
 		Name: "cni-conf-dir", value: one(&s.CNI.ConfDir, directory), Storage: Recorded, Reset: "own", Traits: Protected, Change: whileStopped(podsCannotMove),
 		Help: "CNI configuration directory, such as /etc/cni/net.d, or \"own\" for the built-in network (default: the previous value, or own)",
 	}, {
-		Name: "cni-bin-dir", value: list(&s.CNI.PluginDirs, directory), Storage: Recorded, Change: whileStopped(podsCannotMove),
+		Name: "cni-bin-dir", value: separated(&s.CNI.PluginDirs, directory), Storage: Recorded, Change: whileStopped(podsCannotMove),
 		Help: "directories of CNI plugins (default: /opt/cni/bin,/usr/lib/cni)",
 	}}
 }
@@ -229,7 +229,7 @@ func controlPlaneSettings(s *Settings) []Setting {
 		Name: "registry", value: one(&s.Registry, registry), Traits: Portable,
 		Help: "serve an image registry for all nodes on localhost, at port 5000 or a following one; --registry=PORT chooses it",
 	}, {
-		Name: "controllers", value: list(&s.Controllers, text), Traits: Portable | Inherited,
+		Name: "controllers", value: separated(&s.Controllers, text), Traits: Portable | Inherited,
 		Help: "controllers to run, in kube-controller-manager's syntax, such as *,-job-controller; -scheduler turns the scheduler off (default: all)",
 	}, {
 		Name: "storage-class", value: one(&s.StorageClass, objectName), Traits: Portable | Inherited, Change: Change{Note: "the previous class stays"},
@@ -248,7 +248,7 @@ func controlPlaneSettings(s *Settings) []Setting {
 		Name: "encryption-provider-config", value: one(&s.Encryption, file), Traits: Protected,
 		Help: "path to an EncryptionConfiguration file for encryption at rest (default: encryption.yaml in the data directory, if present)",
 	}, {
-		Name: "etcd-servers", value: list(&s.Etcd.Endpoints, text), Storage: Recorded,
+		Name: "etcd-servers", value: separated(&s.Etcd.Endpoints, text), Storage: Recorded,
 		Help: "URLs of an external etcd cluster (default: embedded etcd)",
 	}, {
 		Name: "etcd-cafile", value: one(&s.Etcd.CAFile, file), Storage: Recorded,
@@ -265,10 +265,10 @@ func controlPlaneSettings(s *Settings) []Setting {
 func podSettings(s *Settings) []Setting {
 	newPods := Change{Note: "existing pods keep their tolerations"}
 	return []Setting{{
-		Name: "enable-admission-plugins", value: list(&s.Admission.Enable, text), Traits: Portable | Inherited,
+		Name: "enable-admission-plugins", value: separated(&s.Admission.Enable, text), Traits: Portable | Inherited,
 		Help: "admission plugins to enable in addition to the default ones, such as AlwaysPullImages,PodNodeSelector",
 	}, {
-		Name: "disable-admission-plugins", value: list(&s.Admission.Disable, text), Traits: Portable | Inherited,
+		Name: "disable-admission-plugins", value: separated(&s.Admission.Disable, text), Traits: Portable | Inherited,
 		Help: "default admission plugins to disable",
 	}, {
 		Name: "admission-control-config-file", value: one(&s.Admission.File, file), Traits: Inherited,

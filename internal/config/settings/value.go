@@ -115,6 +115,14 @@ func pairs[T any](field *[]T, t typeOf[T]) value {
 	return v
 }
 
+// separated binds a list whose values contain no commas, so that an element may also hold several of them.
+func separated(field *[]string, t typeOf[string]) value {
+	v := list(field, t)
+	set := v.set
+	v.set = func(elements []string) error { return set(strings.Split(strings.Join(elements, ","), ",")) }
+	return v
+}
+
 // distinct binds a list that ignores repeated elements.
 func distinct(field *[]string, t typeOf[string]) value {
 	v := list(field, t)

@@ -22,6 +22,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
@@ -138,7 +139,7 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	s.witness = newWitness(c, s.Halt)
 	s.solitary.Store(IsSolitary(c.Dir))
 	if err = s.launch(ctx, c, log.WithOptions(zap.WithPanicHook(lostLogHook(s.haltStuck)), s.streams.reconnectInactivePeers())); err == nil {
-		err = s.migrateStaleSolitary()
+		err = migrate.StaleSolitary(len(s.member.Cluster().Members()), s.clearSolitary)
 	}
 	if err != nil {
 		if s.member != nil && !s.stuck.Load() {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 )
 
@@ -57,7 +58,7 @@ func (s *Store) identify(ctx context.Context, known string, existing bool) (id s
 		return id, nil
 	}
 	if existing {
-		if err := s.migrateStoreWithoutID(ctx); err != nil {
+		if err := s.checkNotEmpty(ctx); err != nil {
 			return "", err
 		}
 	}
@@ -68,4 +69,16 @@ func (s *Store) identify(ctx context.Context, known string, existing bool) (id s
 		return "", fmt.Errorf("etcd: write the cluster's ID: %w", err)
 	}
 	return id, nil
+}
+
+// checkNotEmpty returns ErrNoState if the store has no objects.
+func (s *Store) checkNotEmpty(ctx context.Context) error {
+	objects, err := s.client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
+	if err != nil {
+		return fmt.Errorf("etcd: look for objects: %w", err)
+	}
+	if len(objects.Kvs) == 0 {
+		return ErrNoState
+	}
+	return nil
 }

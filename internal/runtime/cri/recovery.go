@@ -11,6 +11,7 @@ import (
 
 	"github.com/opencontainers/selinux/go-selinux"
 
+	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
@@ -144,7 +145,9 @@ func (s *Service) restore(ctx context.Context) error {
 		c := newContainer(sb, *r, p.keeperContainers[id])
 		s.addContainer(c)
 		s.names[containerName(sb.id, r.Config.Metadata)] = id
-		s.migratePublicContainerDir(id, sb)
+		if err := migrate.PublicContainerDir(func() error { return s.restrictContainerDir(id, sb) }); err != nil {
+			s.cfg.Log.Error("Failed to restrict access to a container's root file system", "container", id, "err", err)
+		}
 	}
 	s.clean(ctx, todo)
 	return nil
