@@ -112,12 +112,19 @@ func (s *Service) makeSandbox(ctx context.Context, sb *sandbox) error {
 	}
 	request := s.keeperSandbox(sb)
 	request.MountLabel = labels.Mount
+	var interfaceSysctls map[string]string
+	if !hostNetwork(config) { // otherwise the keeper rejects them
+		request.Sysctls, interfaceSysctls = splitSysctls(request.Sysctls)
+	}
 	if sb.status, err = s.cfg.Keeper.StartSandbox(ctx, request); err != nil {
 		return fmt.Errorf("start sandbox: %w", err)
 	}
 	if !hostNetwork(config) {
 		if sb.record.IPs, err = s.cfg.Network.Attach(ctx, attachRequest(sb)); err != nil {
 			return fmt.Errorf("set up pod network: %w", err)
+		}
+		if err := setInterfaceSysctls(sb.status.NetNS, interfaceSysctls); err != nil {
+			return err
 		}
 	}
 	if err := s.writeEtc(sb); err != nil {
