@@ -131,12 +131,18 @@ func (s *Scheduler) countPending() {
 	}
 	clear(q.incoming)
 	for filter, plugin := range pluginNames {
-		rejected := 0
-		for failed, pods := range q.rejectedBy {
-			if failed&filter != 0 && failed != AllFilters {
-				rejected += pods
-			}
+		for name := range s.config.Profiles.ByName {
+			unschedulablePods.WithLabelValues(plugin, name).Set(float64(q.countRejected(name, filter)))
 		}
-		unschedulablePods.WithLabelValues(plugin, Name).Set(float64(rejected))
 	}
+}
+
+// countRejected returns the number of a profile's unschedulable pods for which the filter rejected a node.
+func (q *Queue) countRejected(profile string, filter Filters) (count int) {
+	for key, pods := range q.rejectedBy {
+		if key.profile == profile && key.failed&filter != 0 && key.failed != AllFilters {
+			count += pods
+		}
+	}
+	return count
 }

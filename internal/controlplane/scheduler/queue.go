@@ -40,12 +40,18 @@ type Queue struct {
 	backoff       podHeap // this heap and the next two are sorted by due time
 	errorBackoff  podHeap
 	unschedulable podHeap
-	rejectedBy    map[Filters]int // number of unschedulable pods by failedFilters
+	rejectedBy    map[rejectionKey]int // number of unschedulable pods
 	arrivals      uint64
 	incoming      map[inflow]int // pods that have entered a heap since the metrics were updated
 	// The last round-robin sequence number assigned in each namespace (see podsPerRound).
 	lastTurns map[string]uint64
 	served    uint64 // highest sequence number of any popped pod, for round-robin between namespaces
+}
+
+// rejectionKey groups unschedulable pods.
+type rejectionKey struct {
+	profile string
+	failed  Filters
 }
 
 // inflow is a heap, and the event that moved a pod there.
@@ -74,7 +80,7 @@ func NewQueue() *Queue {
 	byDue := func(a, b *queuedPod) bool { return a.due.Before(b.due) }
 	return &Queue{
 		delays: defaultProfiles(),
-		pods:   map[types.UID]*queuedPod{}, rejectedBy: map[Filters]int{}, lastTurns: map[string]uint64{}, incoming: map[inflow]int{},
+		pods:   map[types.UID]*queuedPod{}, rejectedBy: map[rejectionKey]int{}, lastTurns: map[string]uint64{}, incoming: map[inflow]int{},
 		active: podHeap{less: byPriority}, backoff: podHeap{less: bySecondDue}, errorBackoff: podHeap{less: byDue}, unschedulable: podHeap{less: byDue},
 	}
 }
@@ -147,8 +153,9 @@ func (q *Queue) nextTurn(namespace string) uint64 {
 
 func (q *Queue) detach(p *queuedPod) {
 	if p.heap == &q.unschedulable {
-		if q.rejectedBy[p.failedFilters]--; q.rejectedBy[p.failedFilters] == 0 {
-			delete(q.rejectedBy, p.failedFilters)
+		key := rejectionKey{p.Spec.SchedulerName, p.failedFilters}
+		if q.rejectedBy[key]--; q.rejectedBy[key] == 0 {
+			delete(q.rejectedBy, key)
 		}
 	}
 	if p.heap != nil {
@@ -201,7 +208,7 @@ func (q *Queue) AddUnschedulable(uid types.UID, failed Filters, now time.Time) {
 		q.detach(p)
 		p.failedFilters, p.due, p.errors = failed, now.Add(maxUnschedulable), 0
 		q.moveTo(&q.unschedulable, p, "ScheduleAttemptFailure")
-		q.rejectedBy[failed]++
+		q.rejectedBy[rejectionKey{p.Spec.SchedulerName, failed}]++
 	}
 }
 
@@ -237,8 +244,8 @@ func (q *Queue) ClusterChanged(changed Filters, mayHelp func(*podInfo, Filters) 
 // anyRejectedBy reports whether one of the filters rejected any unschedulable pod. It is the fast path for frequent
 // changes that cannot help any waiting pod.
 func (q *Queue) anyRejectedBy(filters Filters) bool {
-	for failed := range q.rejectedBy {
-		if failed&filters != 0 {
+	for key := range q.rejectedBy {
+		if key.failed&filters != 0 {
 			return true
 		}
 	}
