@@ -90,7 +90,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
 SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test clients driver-test machine-test-driver why-test outside-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
-	$(MAKE) --keep-going --jobs=1 $(SUITES)
+	@go run ./test/verify $(if $(LIST),-list) $(SUITES)
 
 simulation:
 	PROA_SIM_SEEDS=10000 go test -vet=off -count=1 -timeout 30m ./internal/node -run TestSimulation
@@ -144,7 +144,7 @@ fix: ## format the code and apply the linters' automatic fixes
 	gofmt -w cmd hack internal pkg test
 	go run $(LINTER) run --fix ./...
 
-# PAGE=docs/reference/benchmarks.md writes the last results' page, ONLY=pods,memory measures a part.
+# PAGE=docs/reference/benchmarks.md writes the results there, and drops those of other commits. ONLY=pods,memory measures a part.
 # ONLY=density runs 500 pods on this host.
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
 # ONLY=driver compares `proa up --driver docker` with a plain start of the container.
