@@ -67,8 +67,8 @@ func newCredentialRevoke(findCluster clusterFinder) *cobra.Command {
 		Long: `Revoke credentials by ID, or all those of a user. When the command returns, every
 server rejects their next request.
 
-The kubeconfig in a server's data directory, and those issued by development builds up
-to 63b45cc, are not listed. To invalidate their copies, run "proa keys rotate" and then
+The kubeconfig in a server's data directory, and those issued by early development
+builds, are not listed. To invalidate their copies, run "proa keys rotate" and then
 "proa keys retire".`,
 		Example: `  proa credential revoke k3fq7zt2ma
   proa credential revoke alice`,

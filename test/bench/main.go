@@ -1,5 +1,5 @@
-// Command bench measures a cluster of the built binary and prints each result alongside its goal and upstream's result
-// on the same host: a table on standard error, JSON on standard output.
+// Command bench measures a cluster of the built binary and prints each result alongside its goal and upstream's
+// result: a table on standard error, JSON on standard output.
 //
 //	go run ./test/bench [-rounds 30] [-bursts 30,100] [-only pods,memory] [-page docs/reference/benchmarks.md] [-profiles DIR] [-against BINARY]
 package main
@@ -63,7 +63,7 @@ func main() {
 		}
 		return
 	}
-	report := Report{Date: time.Now().UTC().Format(time.RFC3339), Commit: commit(ctx), Machine: machine()}
+	report := Report{Date: time.Now().UTC().Format(time.RFC3339), Commit: commit(ctx), Machine: machine(), Command: commandLine(), nodes: o.nodes}
 	var err error
 	report.Figures, err = run(ctx, o)
 	// Print the partial results even after a failure.
@@ -72,13 +72,23 @@ func main() {
 	_ = e.Encode(report)
 	report.table(os.Stderr)
 	if err == nil && o.page != "" {
-		old, _ := os.ReadFile(o.page) // an unreadable page is rewritten
-		err = os.WriteFile(o.page, report.update(old, strings.Join(o.only, ",")), 0o644)
+		err = report.writePage(o.page)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
+}
+
+// commandLine returns the command that repeats this measurement.
+func commandLine() string {
+	line := "go run ./test/bench"
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name != "page" {
+			line += fmt.Sprintf(" -%s=%s", f.Name, f.Value)
+		}
+	})
+	return line
 }
 
 func (o *options) parse(bursts, only string) error {
@@ -186,7 +196,10 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 			return figures, err
 		}
 		more, err := p.measure(ctx, b, o)
-		figures = append(figures, more...)
+		for _, f := range more {
+			f.Part = p.name
+			figures = append(figures, f)
+		}
 		if err = errors.Join(err, stop()); err != nil {
 			return figures, fmt.Errorf("%s: %w", p.name, err)
 		}

@@ -37,14 +37,14 @@ func TestTheNetworkHasItsOwnSection(t *testing.T) {
 		compared("connections", "1/s", [routeCount][]float64{{9000, 10000, 12000}, {8000, 8000, 9000}, {20000, 20000, 20000}}),
 		setUp,
 	}}
-	page := Report{Figures: []Figure{{Name: "start", Value: 1, Unit: "s"}}}.update(nil, "")
-	page = network.update(network.update(page, ""), "")
+	page := Report{Figures: []Figure{{Name: "start", Value: 1, Unit: "s"}}}.update("")
+	page = network.update(network.update(page))
 	for text, want := range map[string]int{
-		"| start |": 1, networkHeading: 1,
-		"| connections | 10000 1/s (9000–12000) | 8000 1/s (8000–9000) | 20000 1/s (20000–20000) | 1.25 | 0.50 |": 1,
-		"| a pod has a network | 2.00 ms (1.00–4.00) |  |  |  |  |":                                               1,
+		"| start |": 1, "## Services compared": 1,
+		"| connections | 10000/s (9000–12000) | 8000/s (8000–9000) | 20000/s (20000–20000) | 1.25 | 0.50 |": 1,
+		"| a pod has a network | 2 ms (1–4) |  |  |  |  |":                                                  1,
 	} {
-		if got := strings.Count(string(page), text); got != want {
+		if got := strings.Count(page, text); got != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
 		}
 	}

@@ -2,10 +2,7 @@ package main
 
 import (
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 )
 
 // networkRounds holds each round's result, by route. A route that was not measured has none.
@@ -36,12 +33,7 @@ func (f Figure) spread(rounds []float64) string {
 	if len(rounds) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s %s (%s–%s)", significant(quantile(rounds, 0.5)), f.Unit, significant(slices.Min(rounds)), significant(slices.Max(rounds)))
-}
-
-// significant formats a positive number with at least three significant digits and no exponent.
-func significant(v float64) string {
-	return strconv.FormatFloat(v, 'f', max(0, 2-int(math.Floor(math.Log10(v)))), 64)
+	return fmt.Sprintf("%s (%s–%s)", quantity(quantile(rounds, 0.5), f.Unit), rounded(slices.Min(rounds)), rounded(slices.Max(rounds)))
 }
 
 func (f Figure) ratio(rounds []float64) string {
@@ -51,10 +43,7 @@ func (f Figure) ratio(rounds []float64) string {
 	return fmt.Sprintf("%.2f", f.Value/quantile(rounds, 0.5))
 }
 
-// networkHeading is the heading of the network results in docs/reference/benchmarks.md.
-const networkHeading = "\n## Services compared with kube-proxy\n"
-
-func (r Report) networkSection(figures []Figure) []byte {
+func networkSection(figures []Figure) section {
 	method := fmt.Sprintf(`A client pod connects to a server pod through a Service's cluster IP, alternately through proa's rules and through those of kube-proxy (same Kubernetes
 version, nftables mode). The baseline is a client and server on the node's loopback interface. kube-proxy reads the Services from proa's API server and has
 a network namespace with no other rules, to which both pods have a second link. proa's results include its rules for NetworkPolicies, host ports and other
@@ -62,9 +51,9 @@ firewalls. Each result is the median of %d rounds (%d for the last row) of %s, w
 
 %d clients open a new connection for each HTTP request: as fast as they can for the connection rate, and %d times per second in total for the latencies.
 The endpoint update latency runs from the API request until a new connection reaches the new endpoint.`, networkTurns, attachRounds, networkWindow, networkClients, networkRate)
-	b := fmt.Appendf(r.sectionHead("network", method), "| benchmark | %s |\n|---%s|\n", strings.Join(networkColumns, " | "), strings.Repeat("|---", len(networkColumns)))
+	s := section{title: "Services compared with kube-proxy", method: method, columns: networkColumns}
 	for _, f := range figures {
-		b = fmt.Appendf(b, "| %s | %s |\n", f.Name, strings.Join(f.networkCells(), " | "))
+		s.rows = append(s.rows, append([]string{f.Name}, f.networkCells()...))
 	}
-	return b
+	return s
 }

@@ -1,109 +1,80 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
+	"math"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// page is the report as docs/reference/benchmarks.md.
-func (r Report) page() []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `# Benchmarks
+// The results in docs/reference/benchmarks.md are between these markers.
+const (
+	beginMark = "<!-- written by make bench -->\n"
+	endMark   = "\n<!-- end of what make bench wrote -->"
+)
 
-Measured with `+"`make bench`"+` at %s, commit %s, on %s.
-
-The upstream column is a recorded run of Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 on another 2-CPU host, with the same image and
-client. It had no service proxy or DNS, which proa's results include. proa has not been measured against k3s, kind or minikube.
-
-`, r.Date, r.Commit, r.Machine)
-	r.rows(&b)
-	b.WriteString(`
-The image is already on the node. Times are wall-clock times seen by a client on the same host that watches over TLS, so they include the client's
-work. Start times are the median of five. CPU time covers the server, the keeper and every process that the keeper has reaped.
-
-PSS divides each shared page among the processes that map it. File-backed memory is the binary itself, which the kernel can reclaim at any time.
-It varies between 30 and 85 MiB, and is highest for a freshly built file. The overhead per pod excludes it and the pod's own processes.
-`)
-	return b.Bytes()
-}
-
-// rows writes the figures as a Markdown table.
-func (r Report) rows(b *bytes.Buffer) {
-	b.WriteString("| benchmark | proa | upstream |\n|---|---|---|\n")
-	alone, _ := r.split()
-	for _, f := range alone {
-		name := strings.Replace(f.Name, "  of it ", "– ", 1)
-		upstream := f.Upstream
-		if upstream != "" {
-			upstream += " " + f.Unit
-		}
-		fmt.Fprintf(b, "| %s | %.4g %s | %s |\n", name, f.Value, f.Unit, upstream)
+func (r Report) writePage(path string) error {
+	old, err := os.ReadFile(path)
+	if err != nil {
+		return err
 	}
+	before, rest, _ := strings.Cut(string(old), beginMark)
+	results, after, ok := strings.Cut(rest, endMark)
+	if !ok {
+		return fmt.Errorf("%s lacks the markers %q and %q", path, beginMark, endMark)
+	}
+	return os.WriteFile(path, []byte(before+beginMark+r.update(results)+endMark+after), 0o644)
 }
 
-// ownSections describes the page sections of the parts that run separately, by part name.
-var ownSections = map[string]struct{ title, method string }{
-	"pull":    {"Image pulls", pullMethod},
-	"cache":   {"The image cache", cacheMethod},
-	"churn":   {"Memory after pod churn", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been restarted."},
-	"nodes":   {"Local nodes", "`proa up --nodes 3` and `proa up` create a cluster alternately. Each time is the median of five."},
-	"observe": {"The cost of observing failures", observeMethod},
-	"push":    {"From a push to new code", pushMethod},
-	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. All pods stay running and ready during the server's restart."},
-	"scale": {"Simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " simulates the nodes on the same host, with its stages node/fast, node/heartbeat-with-lease and pod/fast. Its work\n" +
-		"is not counted as server CPU. `NODES` and `PODS` set the size. The workloads after the restart are added to the same namespace."},
-	"template": {"Copies of a template", templateMethod},
-}
-
-func heading(title string) string { return "\n## " + title + "\n" }
-
-// update returns the page with the old results replaced: a section in ownSections if only that part ran, and otherwise
-// the results above the first section. Peer comparisons and network results have dedicated sections.
-func (r Report) update(page []byte, only string) []byte {
-	general, sections := cutSection(page)
-	alone, network := r.split()
-	for _, p := range peers {
-		if len(p.measured(r.Figures)) > 0 {
-			sections = replaceSection(sections, p.heading(), p.section(r))
+// update replaces the sections that the report covers. It keeps the others only if they are from the same commit and
+// host, because some parts need an invocation to themselves.
+func (r Report) update(results string) string {
+	if origin := fmt.Sprintf("\nMeasured at commit %s, on %s.\n", r.Commit, r.Machine); !strings.HasPrefix(results, origin) {
+		results = origin
+	}
+	for _, s := range r.sections() {
+		heading := "\n## " + s.title + "\n"
+		before, rest, _ := strings.Cut(results, heading)
+		results = fmt.Sprintf("%s%s\n%s\n\n%s\nCommand: `%s`\n", before, heading, s.method, s.table(), r.Command)
+		if next := strings.Index(rest, "\n## "); next >= 0 {
+			results += rest[next:]
 		}
 	}
-	if len(network) > 0 {
-		sections = replaceSection(sections, networkHeading, r.networkSection(network))
-	}
-	if own, ok := ownSections[only]; ok {
-		sections = replaceSection(sections, heading(own.title), r.ownSection(only, own.method))
-	} else if len(alone) > 0 {
-		general = r.page()
-	}
-	return slices.Concat(general, sections)
+	return results
 }
 
-// replaceSection puts the section in place of the one with that heading, or at the end.
-func replaceSection(sections []byte, heading string, section []byte) []byte {
-	before, old, _ := bytes.Cut(sections, []byte(heading))
-	_, after := cutSection(old)
-	return slices.Concat(before, []byte(heading), section, after)
-}
-
-// cutSection splits the page before its first section heading.
-func cutSection(page []byte) (before, rest []byte) {
-	if i := bytes.Index(page, []byte("\n## ")); i >= 0 {
-		return page[:i], page[i:]
+func (s section) table() string {
+	row := func(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+	text := row(slices.Concat([]string{"benchmark"}, s.columns)) + strings.Repeat("|---", len(s.columns)+1) + "|\n"
+	for _, cells := range s.rows {
+		text += row(cells)
 	}
-	return page, nil
+	return text
 }
 
-// sectionHead returns the paragraph that states when and how a part was measured.
-func (r Report) sectionHead(part, method string) []byte {
-	return fmt.Appendf(nil, "\nMeasured with `make bench ONLY=%s` at %s, commit %s, on %s.\n\n%s\n\n", part, r.Date, r.Commit, r.Machine, method)
-}
-
-func (r Report) ownSection(part, method string) []byte {
-	b := append(r.sectionHead(part, method), "| benchmark | result |\n|---|---|\n"...)
-	for _, f := range r.Figures {
-		b = fmt.Appendf(b, "| %s | %.4g %s |\n", strings.Replace(f.Name, "  of it ", "– ", 1), f.Value, f.Unit)
+// quantity formats a result with its unit.
+func quantity(value float64, unit string) string {
+	if unit == "MiB" && math.Abs(value) < 1 {
+		value, unit = value*1024, "KiB"
 	}
-	return b
+	return withUnit(rounded(value), unit)
+}
+
+func withUnit(number, unit string) string {
+	if unit == "1/s" {
+		return number + "/s"
+	}
+	return number + " " + unit
+}
+
+// rounded keeps two significant digits, or three from 100 on. Runs differ by more than that.
+func rounded(value float64) string {
+	digits := 2
+	if math.Abs(value) >= 100 {
+		digits = 3
+	}
+	value, _ = strconv.ParseFloat(strconv.FormatFloat(value, 'g', digits, 64), 64)
+	return strconv.FormatFloat(value, 'f', -1, 64)
 }

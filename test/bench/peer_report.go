@@ -44,7 +44,7 @@ func (p peer) figure(name, unit string, own, other []float64) Figure {
 func (p peer) measured(figures []Figure) (rows [][]string) {
 	for _, f := range figures {
 		if other := *p.value(&f); other != 0 {
-			rows = append(rows, []string{f.Name, fmt.Sprintf("%.4g %s", f.Value, f.Unit), fmt.Sprintf("%.4g %s", other, f.Unit), fmt.Sprintf("%.2g", f.Value/other)})
+			rows = append(rows, []string{f.Name, quantity(f.Value, f.Unit), quantity(other, f.Unit), rounded(f.Value / other)})
 		}
 	}
 	return rows
@@ -63,15 +63,4 @@ func (p peer) table(w *tabwriter.Writer, figures []Figure) {
 			fmt.Fprintf(w, "missed the goal of %s %s: %s\n", f.goal(), f.Unit, f.Name)
 		}
 	}
-}
-
-// heading begins the peer's section of docs/reference/benchmarks.md.
-func (p peer) heading() string { return heading("Compared with " + p.name) }
-
-func (p peer) section(r Report) []byte {
-	b := fmt.Appendf(r.sectionHead(p.name, p.method), "| benchmark | proa | %s | ratio |\n|---|---|---|---|\n", p.name)
-	for _, row := range p.measured(r.Figures) {
-		b = fmt.Appendf(b, "| %s |\n", strings.Join(row, " | "))
-	}
-	return b
 }

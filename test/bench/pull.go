@@ -18,7 +18,7 @@ const (
 	linkMbits  = 200
 )
 
-var pullMethod = fmt.Sprintf("An image of %d gzip layers is pulled from a registry on loopback. The pipeline is `curl | igzip -d | tar -x` for all layers at once, then a sync; it checks\n"+
+var pullMethod = fmt.Sprintf("An image of %d gzip layers is pulled from a registry on loopback. The pipeline is `curl | igzip -d | tar -x` for all layers concurrently, then a sync; it checks\n"+
 	"no digests. The download is `curl` alone. Each result is the median of %d alternating rounds, or one round on the slow link, and includes a sync. proa also uses `igzip`, because it is installed.", pullLayers, pullRounds)
 
 // puller is a way to get the image onto the disk.

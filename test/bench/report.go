@@ -19,11 +19,12 @@ type Figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
+	Part  string  `json:"part,omitempty"` // that measured it
 	// Goal is shown in the terminal, not on the page; 0 means none. Below means that less is better.
 	Goal  float64 `json:"goal,omitempty"`
 	Below bool    `json:"below,omitempty"`
 	// Upstream is what Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 took on
-	// the same machine, with the same image and the same client; "" = not measured.
+	// another host, with the same image and the same client; "" = not measured.
 	Upstream string `json:"upstream,omitempty"`
 	// Podman is the result of podman with runc for the same workload in the same run; 0 = not measured.
 	Podman float64 `json:"podman,omitempty"`
@@ -80,7 +81,10 @@ type Report struct {
 	Date    string   `json:"date"` // RFC 3339, UTC
 	Commit  string   `json:"commit"`
 	Machine string   `json:"machine"`
+	Command string   `json:"command"`
 	Figures []Figure `json:"figures"`
+
+	nodes int // simulated nodes
 }
 
 func (r Report) table(to io.Writer) {
@@ -118,13 +122,17 @@ func (r Report) split() (alone, network []Figure) {
 	return alone, network
 }
 
-// commit returns the working tree's commit, with "+" appended if it is dirty.
+// commit returns the working tree's commit, with "+" appended if anything but the manual has changed.
 func commit(ctx context.Context) string {
-	out, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty=+", "--abbrev=10").Output()
+	out, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
 	if err != nil {
 		return "unknown"
 	}
-	return strings.TrimSpace(string(out))
+	head := strings.TrimSpace(string(out))
+	if exec.CommandContext(ctx, "git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)docs").Run() != nil {
+		return head + "+"
+	}
+	return head
 }
 
 // machine describes the host in one line: CPUs, memory, kernel and cgroup version.

@@ -1,34 +1,46 @@
 package main
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// Each kind of run updates its own results and preserves the others.
-func TestPageUpdatePreservesOtherResults(t *testing.T) {
-	report := func(name string) Report { return Report{Figures: []Figure{{Name: name, Value: 1, Unit: "s"}}} }
-	page := report("start").update(nil, "")
-	page = report("nodes").update(page, "scale")
-	page = append(page, "\n## By hand\n\nkept\n"...)
-	page = report("dense").update(page, "density")
-	page = report("start again").update(page, "")
-	page = report("memory").update(page, "churn")
-	page = report("nodes again").update(page, "scale")
-	for text, want := range map[string]int{"| start |": 0, "| start again |": 1, "| nodes |": 0, "| nodes again |": 1, "| dense |": 1, "\n## Simulated nodes\n": 1, "\n## By hand\n\nkept\n": 1, "# Benchmarks\n": 1} {
+func TestThePageHasOneCommit(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/reference/benchmarks.md")
+	path := filepath.Join(t.TempDir(), "page.md")
+	if err := errors.Join(err, os.WriteFile(path, manual, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []Report{
+		{Commit: "old", Figures: []Figure{{Name: "outdated", Part: "churn"}}},
+		{Commit: "new", nodes: 10, Figures: []Figure{{Name: "replaced"}, {Name: "small", Part: "scale"}, {Name: "a pod", Value: 40, Podman: 400, Unit: "ms"}}},
+		{Commit: "new", nodes: 50, Figures: []Figure{{Name: "start"}, {Name: "large", Part: "scale"}}},
+	} {
+		if err := r.writePage(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	page, _ := os.ReadFile(path)
+	for text, want := range map[string]int{
+		"Measured at commit": 1, "commit new": 1, "| outdated |": 0, "| replaced |": 0, "| start |": 1, "| small |": 1, "## 50 simulated nodes": 1,
+		"## Compared with podman": 1, "| a pod | 40 ms | 400 ms | 0.1 |": 1, "# Benchmarks\n": 1, "## Running the benchmarks": 1,
+	} {
 		if got := strings.Count(string(page), text); got != want {
-			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
+			t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, page)
 		}
 	}
 }
 
-func TestRatiosHaveTheirOwnSection(t *testing.T) {
-	ratio := Report{Figures: []Figure{{Name: "a pod runs", Value: 40, Podman: 400, Unit: "ms"}}}
-	page := Report{Figures: []Figure{{Name: "start", Value: 1, Unit: "s"}}}.update(nil, "")
-	page = ratio.update(ratio.update(page, ""), "")
-	for text, want := range map[string]int{"| start |": 1, "\n## Compared with podman\n": 1, "| a pod runs | 40 ms | 400 ms | 0.1 |": 1} {
-		if got := strings.Count(string(page), text); got != want {
-			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
+func TestPrecision(t *testing.T) {
+	for want, got := range map[string]string{
+		"12 KiB": quantity(0.01172, "MiB"), "119 MiB": quantity(118.7, "MiB"), "0.53 s": quantity(0.5274, "s"),
+		"12300/s": quantity(12345, "1/s"), "-1.3 %": quantity(-1.26, "%"), "0 ms": quantity(0, "ms"),
+	} {
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// section is one table of the page.
+type section struct {
+	title, method string
+	columns       []string // without the first, which has the benchmarks' names
+	rows          [][]string
+}
+
+const generalMethod = `The upstream column is a recorded run of Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 on another 2-CPU host, with the same image and
+client. It had no service proxy or DNS, which proa's results include.
+
+The image is already on the node. Times are wall-clock times seen by a client on the same host that watches over TLS, so they include the client's
+work. Start times are the median of five. CPU time covers the server, the keeper and every process that the keeper has reaped.`
+
+// partSections describes the parts that have a dedicated section.
+var partSections = map[string]struct{ title, method string }{
+	"pull":    {"Image pulls", pullMethod},
+	"cache":   {"The image cache", cacheMethod},
+	"churn":   {"Memory after pod churn", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been restarted."},
+	"driver":  {"The Docker driver", "`proa up --driver docker` alternates with a plain `docker run` of the same image."},
+	"growth":  {"Growth of costs", fmt.Sprintf("Each result is the factor by which a cost grows with %d times as many objects, watches or log lines.", growthFactor)},
+	"nodes":   {"Local nodes", "`proa up --nodes 3` and `proa up` create a cluster alternately. Each time is the median of five."},
+	"observe": {"The cost of observing failures", observeMethod},
+	"push":    {"From a push to new code", pushMethod},
+	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. All pods stay running and ready during the server's restart."},
+	"scale": {"simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " simulates the nodes on the same host, with its stages node/fast, node/heartbeat-with-lease and pod/fast. Its work\n" +
+		"is not counted as server CPU. The workloads after the restart are added to the same namespace.\n" +
+		"Kubernetes' API latency objectives are a p99 of 1 s for single objects and 30 s for lists."},
+	"template": {"Copies of a template", templateMethod},
+}
+
+// sections groups the results, and omits the sections that have none.
+func (r Report) sections() []section {
+	alone, network := r.split()
+	general := section{title: "Startup, pods and memory", method: generalMethod, columns: []string{"proa", "upstream"}}
+	byPart := map[string][][]string{}
+	for _, f := range alone {
+		row := []string{strings.Replace(f.Name, "  of it ", "– ", 1), quantity(f.Value, f.Unit)}
+		switch _, dedicated := partSections[f.Part]; {
+		case dedicated:
+			byPart[f.Part] = append(byPart[f.Part], row)
+		case f.Upstream != "":
+			general.rows = append(general.rows, append(row, withUnit(f.Upstream, f.Unit)))
+		default:
+			general.rows = append(general.rows, append(row, ""))
+		}
+	}
+	all := []section{general}
+	for _, p := range peers {
+		all = append(all, section{"Compared with " + p.name, p.method, []string{"proa", p.name, "ratio"}, p.measured(r.Figures)})
+	}
+	all = append(all, networkSection(network))
+	for _, name := range partNames() {
+		s := partSections[name]
+		if name == "scale" { // each size has a section
+			s.title = fmt.Sprint(r.nodes, " ", s.title)
+		}
+		all = append(all, section{s.title, s.method, []string{"result"}, byPart[name]})
+	}
+	return slices.DeleteFunc(all, func(s section) bool { return len(s.rows) == 0 })
+}
