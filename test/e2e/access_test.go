@@ -245,7 +245,7 @@ func TestKeyRotationWithFailures(t *testing.T) {
 	s.contains(proaOn(t, s.cluster, "keys", "retire", "--force"), "can no longer authenticate", "node second")
 	s.reconnect()
 	if err := agent.Up(t.Context()); err == nil || !strings.Contains(err.Error(), "kubectl delete node second") {
-		t.Fatalf("an agent that is cut off starts with: %v", err)
+		t.Fatalf("an agent with retired keys starts with: %v", err)
 	}
 	s.kubectl("delete", "pod", "far", "--force")
 	s.kubectl("delete", "node", "second")

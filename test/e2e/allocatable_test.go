@@ -22,6 +22,6 @@ evictionHard: {memory.available: 1Mi}
 `, host.Totalram*uint64(host.Unit)-128<<20))
 	s.apply(busybox("greedy", "dd if=/dev/zero of=/dev/null bs=256M count=1", "  restartPolicy: Never"))
 	if end := s.ended("greedy").Status.ContainerStatuses[0].State.Terminated; end == nil || end.ExitCode != 137 {
-		t.Errorf("a container that needs twice the allocatable memory ended as %v", end)
+		t.Errorf("a container that needs twice the allocatable memory terminated with %v", end)
 	}
 }

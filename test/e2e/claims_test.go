@@ -149,7 +149,7 @@ spec:
 	}
 	hasDevice()
 	if env := s.kubectl("exec", "uses", "-c", "without", "--", "env"); strings.Contains(env, "DEVICE_gpu") {
-		t.Errorf("a container that did not ask has the device:\n%s", env)
+		t.Errorf("a container has a device that it did not request:\n%s", env)
 	}
 
 	status, err := s.cluster.Status(t.Context())

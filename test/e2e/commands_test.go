@@ -35,15 +35,15 @@ spec:
     image: "says:1"
     command: [echo, "$(A)", "$$(A)", "$(NONE)", "$(B)"]
     env: [{name: A, value: "1"}, {name: B, value: "$(A)$$(A)"}]
-  - {name: folder, image: "says:1", command: [pwd]}
-  - {name: own-folder, image: "says:1", command: [pwd], workingDir: /made}
+  - {name: directory, image: "says:1", command: [pwd]}
+  - {name: own-directory, image: "says:1", command: [pwd], workingDir: /made}
   - {name: env, image: "says:1", command: [sh, -c, "echo $FROM $KEPT $P_a; tr '\\0' '\\n' < /proc/1/environ | grep P_with; echo $WEB_SERVICE_HOST:$WEB_SERVICE_PORT_HTTP $KUBERNETES_SERVICE_PORT"]ALL}
 `, "ALL", all))
 	s.apply(busybox("unlinked", "env | grep -c ^WEB_; echo $KUBERNETES_SERVICE_PORT", "  restartPolicy: Never\n  enableServiceLinks: false"))
 	s.ended("says")
 	for container, want := range map[string]string{
 		"plain": "entrypoint cmd", "args": "entrypoint own", "command": "only", "both": "only own",
-		"expands": "1 $(A) $(NONE) 1$(A)", "folder": "/home", "own-folder": "/made",
+		"expands": "1 $(A) $(NONE) 1$(A)", "directory": "/home", "own-directory": "/made",
 		"env": "pod image 1\nP_with-dash=2\n" + s.kubectl("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}") + ":80 443",
 	} {
 		s.wantOutput("says", container, want)
@@ -95,7 +95,7 @@ spec:
       containers: [{name: c, image: "nginx:1.14.2", command: [nginx]}]
 `)
 	var name string
-	s.until("the controller made a pod", func() bool {
+	s.until("the controller created a pod", func() bool {
 		name = s.kubectl("get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}")
 		return name != ""
 	})
@@ -119,7 +119,7 @@ spec:
 		t.Fatal(err)
 	}
 	s.contains(out, "is gone (removed ", "requested: Deleted")
-	s.until("the controller made another", func() bool {
+	s.until("the controller created another", func() bool {
 		next := s.kubectl("get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}")
 		return next != "" && !strings.Contains(next, name)
 	})

@@ -33,7 +33,7 @@ spec:
 		term.shows(c.sees)
 		term.types("exit\n")
 		if code := term.ends(); code != 0 {
-			t.Errorf("%s: ended with %d:\n%s", c.pod, code, term.screen())
+			t.Errorf("%s: exited with %d:\n%s", c.pod, code, term.screen())
 		}
 	}
 	s.contains(s.kubectl("describe", "pod", "plain"), "Ephemeral Containers:\n  debugger-")
@@ -69,10 +69,10 @@ func TestDebugCopiesAndNode(t *testing.T) {
 	s := begin(t)
 	s.apply(busybox("plain", "sleep 7777", ""))
 	s.ready("plain")
-	s.kubectl("debug", "plain", "--copy-to=beside", "--share-processes", "--image=busybox:1.28", "--profile=general", "--", "sleep", "3600")
+	s.kubectl("debug", "plain", "--copy-to=shared-pid", "--share-processes", "--image=busybox:1.28", "--profile=general", "--", "sleep", "3600")
 	s.kubectl("debug", "plain", "--copy-to=other", "--set-image=*=nginx:1.14.2")
-	s.ready("beside")
-	s.contains(s.kubectl("exec", "beside", "-c", "c", "--", "ps"), "/pause", "sleep 7777", "sleep 3600")
+	s.ready("shared-pid")
+	s.contains(s.kubectl("exec", "shared-pid", "-c", "c", "--", "ps"), "/pause", "sleep 7777", "sleep 3600")
 	s.contains(s.kubectl("get", "pod", "other", "-o", "jsonpath={.spec.containers[*].image}"), "nginx:1.14.2")
 
 	s.kubectl("debug", "node/"+s.node(), "--image=busybox:1.28", "--profile=sysadmin", "--", "chroot", "/host", "cat", "/proc/1/comm")

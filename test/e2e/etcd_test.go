@@ -33,23 +33,23 @@ func startEtcd(t *testing.T, at netip.Addr) *outsideEtcd {
 	if out, err := exec.Command("go", "build", "-o", binary, "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
 		t.Fatalf("build etcd: %v\n%s", err, out)
 	}
-	authority, err := pki.Open(filepath.Join(dir, "pki"))
+	ca, err := pki.Open(filepath.Join(dir, "pki"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	e := &outsideEtcd{ca: filepath.Join(dir, "ca.crt"), cert: filepath.Join(dir, "client.crt"), key: filepath.Join(dir, "client.key")}
-	serving, err := authority.Serving("etcd", nil, []net.IP{at.AsSlice()})
+	serving, err := ca.Serving("etcd", nil, []net.IP{at.AsSlice()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := authority.Client("proa")
+	client, err := ca.Client("proa")
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.tls = &tls.Config{RootCAs: authority.Pool(), Certificates: []tls.Certificate{client}, MinVersion: tls.VersionTLS12}
+	e.tls = &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{client}, MinVersion: tls.VersionTLS12}
 	writePair(t, serving, filepath.Join(dir, "server.crt"), filepath.Join(dir, "server.key"))
 	writePair(t, client, e.cert, e.key)
-	if err := os.WriteFile(e.ca, authority.CertPEM(), 0o600); err != nil {
+	if err := os.WriteFile(e.ca, ca.CertPEM(), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	e.url = "https://" + freeAddressAt(t, at)

@@ -109,7 +109,7 @@ func TestNodeShutdown(t *testing.T) {
 	}
 	order, err := os.ReadFile(filepath.Join(s.pod("plain").Spec.Volumes[0].HostPath.Path, "order"))
 	if err != nil || string(order) != "plain\nsystem\n" {
-		t.Errorf("they ended in the order %q, %v", order, err)
+		t.Errorf("they terminated in the order %q, %v", order, err)
 	}
 	s.until("the node is not Ready", func() bool {
 		out := s.kubectl("get", "node", s.node(), "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].message}`)
@@ -123,7 +123,7 @@ func TestForbiddenSysctls(t *testing.T) {
 	s := begin(t)
 	s.apply(busybox("safe", "cat /proc/sys/net/ipv4/ip_unprivileged_port_start; sleep 3600", "  securityContext: {sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: '77'}]}"))
 	s.apply(busybox("unsafe", "sleep 3600", "  securityContext: {sysctls: [{name: kernel.msgmax, value: '65536'}]}"))
-	p := s.await("unsafe", "was refused", func(p *v1.Pod) bool { return p.Status.Phase == v1.PodFailed })
+	p := s.await("unsafe", "was rejected", func(p *v1.Pod) bool { return p.Status.Phase == v1.PodFailed })
 	if p.Status.Reason != "SysctlForbidden" || !strings.Contains(p.Status.Message, `forbidden sysctl: "kernel.msgmax" not allowlisted`) {
 		t.Errorf("%s: %s", p.Status.Reason, p.Status.Message)
 	}

@@ -119,7 +119,7 @@ func (k *killing) prepare() {
 	// Add a finalizer, so that the exit code can be read after the pod terminates.
 	k.kubectl("patch", "pod", "ending", "--type=merge", "-p", `{"metadata":{"finalizers":["example.com/wait"]}}`)
 	k.kubectl("delete", "pod", "ending", "--wait=false")
-	k.until("the pod that ends got its signal", func() bool { return strings.Contains(read(k.dir, "ending"), "ends") })
+	k.until("the terminating pod got its signal", func() bool { return strings.Contains(read(k.dir, "ending"), "ends") })
 	k.kubectl(resize("resized", `c {"limits":{"cpu":"150m","memory":"48Mi"}}`)...)
 }
 
@@ -162,7 +162,7 @@ func (k *killing) goesOn() {
 	}
 	for name, code := range map[string]int32{"exits": 5, "ending": 9} {
 		if e := k.ended(name).Status.ContainerStatuses[0].State.Terminated; e.ExitCode != code {
-			k.Errorf("%s ended as %v, want exit code %d", name, e, code)
+			k.Errorf("%s terminated with %v, want exit code %d", name, e, code)
 		}
 	}
 	for _, name := range []string{"runs", "exits", "inits", "pulls", "resized", "init", "ending"} {

@@ -54,7 +54,7 @@ func TestPostStartHooks(t *testing.T) {
 	s.ready("sleeps")
 	end := s.ended("fails").Status.ContainerStatuses[0].State.Terminated
 	if end.ExitCode != 137 && end.ExitCode != 143 {
-		t.Errorf("the container whose postStart failed ended as %v", end)
+		t.Errorf("the container whose postStart failed terminated with %v", end)
 	}
 	s.contains(s.kubectl("describe", "pod", "fails"), "FailedPostStartHook", "PostStartHook failed")
 }

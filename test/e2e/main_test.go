@@ -118,11 +118,11 @@ providers:
 echo '{"apiVersion": "credentialprovider.kubelet.k8s.io/v1", "kind": "CredentialProviderResponse", "cacheKeyType": "Image",
 "auth": {"%s": {"username": "user", "password": "secret"}}}'
 `, private.Host)
-	programs := filepath.Join(dataDir, "credential-providers")
+	plugins := filepath.Join(dataDir, "credential-providers")
 	return errors.Join(
-		os.Mkdir(programs, 0o755),
-		os.WriteFile(filepath.Join(programs, "provider"), []byte(binary), 0o755),
-		os.WriteFile(programs+".yaml", []byte(config), 0o600),
+		os.Mkdir(plugins, 0o755),
+		os.WriteFile(filepath.Join(plugins, "provider"), []byte(binary), 0o755),
+		os.WriteFile(plugins+".yaml", []byte(config), 0o600),
 	)
 }
 

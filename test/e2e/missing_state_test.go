@@ -36,7 +36,7 @@ func TestMissingStateDeletesNoData(t *testing.T) {
 		t.Errorf("logs of the pod: %v", logs)
 	}
 	if err := os.Remove(etcd); err != nil {
-		t.Fatalf("the refused start wrote there: %v", err)
+		t.Fatalf("the rejected start wrote there: %v", err)
 	}
 	if err := os.Rename(away, etcd); err != nil {
 		t.Fatal(err)

@@ -126,7 +126,7 @@ spec:
   - {name: main, image: "busybox:1.28", command: [sh, -c, "echo main >> /v/order; cat /v/order"], volumeMounts: [{name: v, mountPath: /v}]}
 `)
 	if p := s.ended("init"); p.Status.Phase != v1.PodSucceeded {
-		t.Errorf("phase %s: the sidecar must end with the main container", p.Status.Phase)
+		t.Errorf("phase %s: the sidecar must exit with the main container", p.Status.Phase)
 	}
 	s.contains(s.kubectl("logs", "init", "-c", "main"), "first\nside\nmain\n")
 }

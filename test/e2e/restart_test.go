@@ -74,7 +74,7 @@ func TestPodsSurviveServerKill(t *testing.T) {
 	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	s.until("the container that ends has ended", func() bool { return !running("sleep 2; exit 5") })
+	s.until("the container has exited", func() bool { return !running("sleep 2; exit 5") })
 	up(t, s.cluster)
 	if again := s.kubectl("exec", "lives", "--", "sh", "-c", "cat /proc/1/stat | cut -d' ' -f22"); again != pid {
 		t.Errorf("process 1 began at %s, before the kill at %s", again, pid)

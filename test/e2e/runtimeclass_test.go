@@ -35,7 +35,7 @@ func TestRuntimeClass(t *testing.T) {
 	s.contains(s.kubectl("exec", "other", "--", "sh", "-c", "echo inside"), "inside")
 	// The OCI runtime's state directory shows which runtime runs the pod.
 	if found, err := filepath.Glob(filepath.Join(c.Data, "run/keeper/bundles/state/*")); err != nil || len(found) != 1 {
-		t.Errorf("containers that crun knows: %v, %v", found, err)
+		t.Errorf("containers that crun lists: %v, %v", found, err)
 	}
 	s.until("the event of the unknown handler", func() bool {
 		events := s.kubectl("get", "events", "--field-selector", "involvedObject.name=refused,reason=FailedCreatePodSandBox", "-o", "jsonpath={.items[*].message}")

@@ -51,10 +51,10 @@ func onMachineOf(t *testing.T, newMachine func(name string) (*cluster.Machine, e
 			t.Error(err)
 		}
 		if links, err := machine.Links(ctx); err != nil || strings.Contains(links, c.ID()) || strings.Contains(links, "p"+c.ID()[:5]) {
-			t.Errorf("links left on the other machine: %v\n%s", err, links)
+			t.Errorf("links left on the other host: %v\n%s", err, links)
 		}
 		if left := leftovers(c); left != "" {
-			t.Errorf("left behind on the other machine:\n%s", left)
+			t.Errorf("left behind on the other host:\n%s", left)
 		}
 	})
 	return c
@@ -272,14 +272,14 @@ func nodeIsLost(s *session, second *cluster.Cluster) {
 	s.kubectl("delete", "pod", "forced", "--force", "--grace-period=0")
 	s.gone("forced")
 	if _, err := s.client.CoreV1().Pods(s.namespace).Get(s.Context(), "evicted", metav1.GetOptions{}); apierrors.IsNotFound(err) {
-		s.Error("a pod that nobody could end is gone")
+		s.Error("a pod that no node could terminate is gone")
 	}
 	if err := second.Up(s.Context()); err != nil {
 		s.Fatal(err)
 	}
 	s.gone("evicted")
 	s.ready("web")
-	s.until("the pod that was forced away has ended", func() bool { return !running(": forced") })
+	s.until("the force-deleted pod has terminated", func() bool { return !running(": forced") })
 }
 
 func within(t testing.TB, d time.Duration, what string, is func() bool) {
@@ -306,7 +306,7 @@ func TestInvalidJoins(t *testing.T) {
 	good := strings.Fields(command) // --server S --token T --ca-hash H
 	for what, c := range map[string]struct {
 		args []string
-		says string
+		want string
 	}{
 		"nothing":        {nil, "proa token create"},
 		"no hash":        {good[:4], "--ca-hash"},
@@ -318,8 +318,8 @@ func TestInvalidJoins(t *testing.T) {
 		"nobody listens": {[]string{"--server", fmt.Sprintf("https://%s:1", machine.Host), "--token", good[3], "--ca-hash", good[5]}, "connection refused"},
 	} {
 		out, err := second.Proa(t.Context(), append([]string{"join"}, c.args...)...)
-		if err == nil || !strings.Contains(out, c.says) {
-			t.Errorf("%s: %v, %q does not say %q", what, err, out, c.says)
+		if err == nil || !strings.Contains(out, c.want) {
+			t.Errorf("%s: %v, %q does not contain %q", what, err, out, c.want)
 		}
 	}
 	// A correct join still works after these failures.

@@ -193,13 +193,13 @@ func TestCommandsThatCannotRun(t *testing.T) {
 		reason  string
 		message string
 	}{
-		"absent":      {"[nosuch]", 128, "StartError", `exec: "nosuch": executable file not found in $PATH`},
-		"absolute":    {"[/no/such]", 128, "StartError", `exec: "/no/such": stat /no/such: no such file or directory`},
-		"no-program":  {"[/etc/passwd]", 128, "StartError", `exec: "/etc/passwd": permission denied`},
-		"folder":      {"[/etc]", 128, "StartError", `exec: "/etc": is a directory`},
-		"sh-absent":   {"[sh, -c, nosuch]", 127, "Error", ""},
-		"sh-denied":   {"[sh, -c, /etc/passwd]", 126, "Error", ""},
-		"folder-made": {"[sh, -c, pwd]", 0, "Completed", ""},
+		"absent":         {"[nosuch]", 128, "StartError", `exec: "nosuch": executable file not found in $PATH`},
+		"absolute":       {"[/no/such]", 128, "StartError", `exec: "/no/such": stat /no/such: no such file or directory`},
+		"not-executable": {"[/etc/passwd]", 128, "StartError", `exec: "/etc/passwd": permission denied`},
+		"directory":      {"[/etc]", 128, "StartError", `exec: "/etc": is a directory`},
+		"sh-absent":      {"[sh, -c, nosuch]", 127, "Error", ""},
+		"sh-denied":      {"[sh, -c, /etc/passwd]", 126, "Error", ""},
+		"directory-made": {"[sh, -c, pwd]", 0, "Completed", ""},
 	} {
 		s.apply(command(name, c.command))
 		end := s.ended(name).Status.ContainerStatuses[0].State.Terminated
@@ -207,7 +207,7 @@ func TestCommandsThatCannotRun(t *testing.T) {
 			t.Errorf("%s: %v", name, end)
 		}
 	}
-	s.wantOutput("folder-made", "c", "/made/for/it")
+	s.wantOutput("directory-made", "c", "/made/for/it")
 	p := s.pod("absent")
 	if p.Status.Phase != v1.PodFailed || p.Status.ContainerStatuses[0].State.Terminated.StartedAt.Unix() != 0 {
 		t.Errorf("absent: %v", p.Status)

@@ -145,7 +145,7 @@ func (f *faultyServers) suffer(how fault, namespace string) {
 	if how.kind == "cut" {
 		f.rejectsWrites(victim)
 		if out, err := f.all[victim].Kubectl(f.Context(), "get", "--raw", "/api/v1/nodes?resourceVersion=0"); err != nil || !strings.Contains(out, "third") {
-			f.Errorf("a read from the cache of the server that is cut off: %v %s", err, out)
+			f.Errorf("a read from the cache of the partitioned server: %v %s", err, out)
 		}
 	}
 	time.Sleep(how.lasts - time.Since(began))
@@ -257,9 +257,9 @@ func (f *faultyServers) rejectsWrites(victim int) {
 		out, err = f.all[victim].Kubectl(ctx, "create", "configmap", name+"-again")
 	}
 	if err == nil || !strings.Contains(out, "a quorum of the cluster's servers") {
-		f.Errorf("a write to the server that is cut off: %v %s", err, out)
+		f.Errorf("a write to the partitioned server: %v %s", err, out)
 	}
-	f.Logf("  the server that is cut off refuses a write after %v: %s", time.Since(began), strings.TrimSpace(out))
+	f.Logf("  the partitioned server rejects a write after %v: %s", time.Since(began), strings.TrimSpace(out))
 }
 
 // checkRecovered waits until all servers take writes and see those of the others.
@@ -268,7 +268,7 @@ func (f *faultyServers) checkRecovered(name string) {
 	began := time.Now()
 	for i, client := range f.clients {
 		name := fmt.Sprint(name, "-", i)
-		f.until("each server takes writes", func(ctx context.Context) error {
+		f.until("each server accepts writes", func(ctx context.Context) error {
 			_, err := client.CoreV1().ConfigMaps("default").Create(ctx, &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 			return err
 		})
@@ -280,14 +280,14 @@ func (f *faultyServers) checkRecovered(name string) {
 		}
 	}
 	within(f, time.Minute, "all servers are behind the kubernetes service", func() bool { return kubernetesEndpoints(f.T, f.clients[0]) == 3 })
-	f.Logf("  all servers take part %v after the end", time.Since(began))
+	f.Logf("  all servers have rejoined %v after the fault", time.Since(began))
 	rejected, err := f.clients[0].CoreV1().ConfigMaps("default").List(f.Context(), metav1.ListOptions{})
 	if err != nil {
 		f.Fatal(err)
 	}
 	for _, c := range rejected.Items {
 		if strings.HasPrefix(c.Name, "refused") && !slices.Contains(f.unconfirmed, c.Name) {
-			f.Errorf("the refused %s is there", c.Name)
+			f.Errorf("the rejected %s exists", c.Name)
 		}
 	}
 }

@@ -135,7 +135,7 @@ func TestThreeServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	killed := time.Now()
-	within(t, time.Minute, "a write after the death of a server", func() bool {
+	within(t, time.Minute, "a write succeeds after a server is killed", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := clients[1].CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "after"}}, metav1.CreateOptions{})
@@ -147,9 +147,9 @@ func TestThreeServers(t *testing.T) {
 		_, err := clients[1].CoreV1().ServiceAccounts("after").Get(t.Context(), "default", metav1.GetOptions{})
 		return err == nil
 	})
-	t.Logf("controllers act %v after it", time.Since(killed))
-	within(t, time.Minute, "the dead server's address goes away", func() bool { return kubernetesEndpoints(t, clients[1]) == 2 })
-	t.Logf("the kubernetes service forgets it %v after it", time.Since(killed))
+	t.Logf("controllers act %v after the kill", time.Since(killed))
+	within(t, time.Minute, "the dead server's address is removed", func() bool { return kubernetesEndpoints(t, clients[1]) == 2 })
+	t.Logf("the kubernetes service drops it %v after the kill", time.Since(killed))
 	stop()
 	writing.Wait()
 	t.Logf("%d writes; the longest pause was %v", len(w.written), w.longest)
@@ -169,7 +169,7 @@ func TestThreeServers(t *testing.T) {
 		err := clients[0].CoreV1().Nodes().Delete(ctx, "third", metav1.DeleteOptions{})
 		return err == nil || apierrors.IsNotFound(err)
 	})
-	within(t, time.Minute, "the third server is no member any more", func() bool {
+	within(t, time.Minute, "the third server is no longer a member", func() bool {
 		status, err := all[0].Status(t.Context())
 		return err == nil && len(status.Servers) == 2
 	})

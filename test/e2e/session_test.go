@@ -34,7 +34,7 @@ func TestSessionWithKubectl(t *testing.T) {
 		t.Errorf("hostname %q", out)
 	}
 	if _, err := s.cluster.Kubectl(t.Context(), "-n", s.namespace, "exec", "bb", "--", "sh", "-c", "exit 7"); err == nil || !strings.Contains(err.Error(), "exit code 7") {
-		t.Errorf("exit code 7 comes as %v", err)
+		t.Errorf("exit code 7 is reported as %v", err)
 	}
 	local := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(local, []byte("there and back"), 0o600); err != nil {
@@ -71,7 +71,7 @@ func forwarded(s *session, pod string, port int) string {
 		cancel()
 		_ = cmd.Wait()
 		if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || status.Signal() != syscall.SIGTERM {
-			s.Errorf("port-forward did not end by SIGTERM: %v", cmd.ProcessState)
+			s.Errorf("port-forward did not exit on SIGTERM: %v", cmd.ProcessState)
 		}
 	}()
 	buf := make([]byte, 256)

@@ -82,7 +82,7 @@ spec:
 `)
 	s.ready("shm")
 	var out string
-	s.until("b sees what a has made", func() bool {
+	s.until("b sees what a has created", func() bool {
 		out = s.kubectl("exec", "shm", "-c", "b", "--", "sh", "-c", "cat /dev/shm/posix 2>/dev/null; ipcs -m -q; df -k /dev/shm | tail -1")
 		return strings.Count(out, "0x") == 2
 	})

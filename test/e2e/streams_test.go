@@ -60,7 +60,7 @@ func TestExecAttachAndPortForward(t *testing.T) {
 				t.Errorf("5 MiB arrive as %s, not %s: %s", out, want, errs)
 			}
 			if out, _, _ = s.piped(env, bytes.NewReader(random), "exec", "-i", "web", "--", "cat"); out != string(random) {
-				t.Errorf("5 MiB come back as %d other bytes", len(out))
+				t.Errorf("sent 5 MiB, received %d different bytes", len(out))
 			}
 			s.forwards(env)
 		})
@@ -144,7 +144,7 @@ func TestTerminal(t *testing.T) {
 	second.shows("interrupted 130")
 	second.types("exit 7\n")
 	if code := second.ends(); code != 7 {
-		t.Errorf("exec ends with %d:\n%s", code, second.screen())
+		t.Errorf("exec exited with %d:\n%s", code, second.screen())
 	}
 	term.types("exit 3\n")
 	if code := term.ends(); code != 3 {

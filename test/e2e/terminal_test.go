@@ -105,7 +105,7 @@ func (t *terminal) ends() int {
 	select {
 	case <-t.done:
 	case <-time.After(patience):
-		t.Fatalf("kubectl does not end:\n%s", t.screen())
+		t.Fatalf("kubectl did not exit:\n%s", t.screen())
 	}
 	return t.cmd.ProcessState.ExitCode()
 }

@@ -50,7 +50,7 @@ func TestEmptyDirAndHostPath(t *testing.T) {
 		return strings.Replace(probes(name, used, all...), "  containers:\n", more+"  containers:\n", 1)
 	}
 	mounts := func(list string) string { return ", volumeMounts: [" + list + "]" }
-	s.apply(with("folders", "  initContainers: [{name: i, image: \"busybox:1.28\", command: [sh, -c, 'echo from init > /d/f; ls /'], volumeMounts: [{name: disk, mountPath: /d}]}]\n",
+	s.apply(with("directories", "  initContainers: [{name: i, image: \"busybox:1.28\", command: [sh, -c, 'echo from init > /d/f; ls /'], volumeMounts: [{name: disk, mountPath: /d}]}]\n",
 		probe{"disk", "", "cat /d/f; stat -c %a /d; touch /r/f 2>&1; true", mounts("{name: disk, mountPath: /d}, {name: disk, mountPath: /r, readOnly: true}")},
 		probe{"memory", "", "grep ' /m ' /proc/mounts | cut -d' ' -f3; df -k /m | tail -1 | awk '{print $2}'", mounts("{name: memory, mountPath: /m}")},
 		probe{"host", "", "cat /h/file /f; test -d /m && test -f /t && echo made", mounts("{name: host, mountPath: /h}, {name: made, mountPath: /m}, {name: touched, mountPath: /t}, {name: file, mountPath: /f}")},
@@ -59,13 +59,13 @@ func TestEmptyDirAndHostPath(t *testing.T) {
 	))
 	s.apply(with("wrong", "", probe{"c", "", "true", mounts("{name: wrong, mountPath: /w}")}))
 	s.apply(with("escapes", "", probe{"c", "", "ls /w", mounts("{name: host, mountPath: /w, subPath: out}")}))
-	if p := s.ended("folders"); p.Status.Phase != v1.PodSucceeded {
-		t.Errorf("folders: %v", p.Status)
+	if p := s.ended("directories"); p.Status.Phase != v1.PodSucceeded {
+		t.Errorf("directories: %v", p.Status)
 	}
-	s.wantOutput("folders", "disk", "from init\n777\ntouch: /r/f: Read-only file system")
-	s.wantOutput("folders", "memory", "tmpfs\n8192")
-	s.wantOutput("folders", "host", "of the host\nof the host\nmade")
-	s.wantOutput("folders", "sub", "of the host\n1")
+	s.wantOutput("directories", "disk", "from init\n777\ntouch: /r/f: Read-only file system")
+	s.wantOutput("directories", "memory", "tmpfs\n8192")
+	s.wantOutput("directories", "host", "of the host\nof the host\nmade")
+	s.wantOutput("directories", "sub", "of the host\n1")
 	s.until("the wrong type is told of", func() bool {
 		return strings.Contains(s.kubectl("describe", "pod", "wrong"), `MountVolume.SetUp failed for volume "wrong" : hostPath type check failed: `+host+`/file is not a directory`)
 	})
@@ -134,7 +134,7 @@ func TestConfigMapVolumesAndVariables(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.kubectl("create", "configmap", "folder", "--from-file="+dir)
+	s.kubectl("create", "configmap", "directory", "--from-file="+dir)
 	s.kubectl("create", "configmap", "file", "--from-file=renamed="+filepath.Join(dir, "one"), "--from-literal=k=v")
 	s.kubectl("create", "configmap", "vars", "--from-env-file="+filepath.Join(dir, "env"))
 	s.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: fixed, namespace: NAMESPACE}, data: {k: v}, immutable: true}")
@@ -156,7 +156,7 @@ spec:
     - {name: none, mountPath: /none}
     - {name: all, mountPath: /one, subPath: one}
   volumes:
-  - {name: all, configMap: {name: folder}}
+  - {name: all, configMap: {name: directory}}
   - {name: some, configMap: {name: file, defaultMode: 0400, items: [{key: renamed, path: a/b, mode: 0440}, {key: k, path: k}]}}
   - {name: none, configMap: {name: missing, optional: true}}
 `)
@@ -169,10 +169,10 @@ spec:
 	s.contains(s.rejected("patch", "configmap", "fixed", "-p", `{"data":{"k":"w"}}`), "data: Forbidden: field is immutable when `immutable` is set")
 
 	changed := time.Now()
-	s.kubectl("patch", "configmap", "folder", "-p", `{"data":{"one":"new\n"}}`)
+	s.kubectl("patch", "configmap", "directory", "-p", `{"data":{"one":"new\n"}}`)
 	s.until("the file has changed", func() bool { return s.kubectl("exec", "uses", "--", "cat", "/all/one") == "new\n" })
 	if took := time.Since(changed); took > 10*time.Second { // the goal is 2 s on an idle host
-		t.Errorf("a change took %v to come", took)
+		t.Errorf("a change took %v to arrive", took)
 	}
 	if got := s.kubectl("exec", "uses", "--", "cat", "/one"); got != "1\n" {
 		t.Errorf("a subPath changed to %q", got)
@@ -252,7 +252,7 @@ spec:
 		"E_NODE=" + p.Spec.NodeName, `E_NOTE=says "hi"`, "E_SPACE=" + s.namespace, "E_UID=" + string(p.UID),
 	}, "\n") + "\n"
 	if got := s.kubectl("logs", "knows"); got != want {
-		t.Errorf("the pod knows\n%swant\n%s", got, want)
+		t.Errorf("the pod's environment is\n%swant\n%s", got, want)
 	}
 	if got := s.kubectl("exec", "knows", "--", "sh", "-c", "cat /v/labels; echo; cat /v/cpu; stat -Lc ' %a' /v/cpu; grep ^note /v/annotations"); got != "app=\"x\"\ncolor=\"red\"\n150 400\nnote=\"says \\\"hi\\\"\"\n" {
 		t.Errorf("the volume has %q", got)

@@ -123,7 +123,7 @@ func resolve(requests []Request, w Watch) (resolved []Request, err error) {
 		}
 	}
 	if i := slices.Index(explained, false); i >= 0 {
-		return nil, fmt.Errorf("event of a write that was refused or never sent: %+v", w.Events[i])
+		return nil, fmt.Errorf("event of a write that was rejected or never sent: %+v", w.Events[i])
 	}
 	return resolved, nil
 }

@@ -43,18 +43,18 @@ func TestCheck(t *testing.T) {
 		corruption func(h *History)
 		want       string
 	}{
-		"a read goes back in time":        {func(h *History) { h.Requests[6].Result = State{"a", 2} }, "not linearizable"},
-		"a list goes back in time":        {func(h *History) { h.Lists[1].MayBeOld = false }, "not linearizable"},
-		"a conflict without a cause":      {func(h *History) { h.Requests[5].Precondition = 4 }, "not linearizable"},
-		"a deleted object is back":        {func(h *History) { h.Requests[8].Outcome, h.Requests[8].Result = Done, State{"b", 4} }, "not linearizable"},
-		"an acknowledged write is lost":   {func(h *History) { h.Requests[2].Outcome = Done }, "without its event"},
-		"a write has another revision":    {func(h *History) { h.Requests[0].Result.Revision = 1 }, "without its event"},
-		"a refused write takes effect":    {func(h *History) { h.Requests[1].Outcome = Rejected }, "refused or never sent"},
-		"a refused deletion takes effect": {func(h *History) { h.Requests[7].Outcome = Conflict }, "refused or never sent"},
-		"a list is not of its revision":   {func(h *History) { h.Lists[1].Revision = 4 }, "no snapshot"},
-		"a watcher misses an event":       {func(h *History) { h.Watches[1].Events = slices.Delete(h.Watches[1].Events, 1, 2) }, "watchers differ"},
-		"a watcher misses the last event": {func(h *History) { h.Watches[1].Events = h.Watches[1].Events[:2] }, "watchers differ"},
-		"an event comes twice":            {func(h *History) { h.Watches[0].Events[1] = h.Watches[0].Events[0] }, "out of order"},
+		"a read goes back in time":         {func(h *History) { h.Requests[6].Result = State{"a", 2} }, "not linearizable"},
+		"a list goes back in time":         {func(h *History) { h.Lists[1].MayBeOld = false }, "not linearizable"},
+		"a conflict without a cause":       {func(h *History) { h.Requests[5].Precondition = 4 }, "not linearizable"},
+		"a deleted object is back":         {func(h *History) { h.Requests[8].Outcome, h.Requests[8].Result = Done, State{"b", 4} }, "not linearizable"},
+		"an acknowledged write is lost":    {func(h *History) { h.Requests[2].Outcome = Done }, "without its event"},
+		"a write has another revision":     {func(h *History) { h.Requests[0].Result.Revision = 1 }, "without its event"},
+		"a rejected write takes effect":    {func(h *History) { h.Requests[1].Outcome = Rejected }, "rejected or never sent"},
+		"a rejected deletion takes effect": {func(h *History) { h.Requests[7].Outcome = Conflict }, "rejected or never sent"},
+		"a list is not of its revision":    {func(h *History) { h.Lists[1].Revision = 4 }, "no snapshot"},
+		"a watcher misses an event":        {func(h *History) { h.Watches[1].Events = slices.Delete(h.Watches[1].Events, 1, 2) }, "watchers differ"},
+		"a watcher misses the last event":  {func(h *History) { h.Watches[1].Events = h.Watches[1].Events[:2] }, "watchers differ"},
+		"an event comes twice":             {func(h *History) { h.Watches[0].Events[1] = h.Watches[0].Events[0] }, "out of order"},
 	} {
 		h := valid()
 		c.corruption(&h)

@@ -82,7 +82,7 @@ func (v *victim) checkStart() {
 	case ctx.Err() != nil:
 		v.Errorf("the start hangs: %s", out)
 	case err != nil && (strings.Contains(out, "goroutine ") || strings.Contains(out, "panic:") || !strings.Contains(out, "proa ")):
-		v.Errorf("the message does not say what to do: %s", out)
+		v.Errorf("the message has no remedy: %s", out)
 	case err == nil:
 		v.checkObjects()
 	}

@@ -37,7 +37,7 @@ func TestFullDisk(t *testing.T) {
 		filler := filepath.Join(c.Data, "storage", "filler")
 		fillDisk(t, filler)
 		n := 0
-		v.until("writes are refused with the reason", func() bool {
+		v.until("writes are rejected with the reason", func() bool {
 			n++
 			err = create(fmt.Sprintf("refused-%d-%d", round, n))
 			return err != nil
@@ -49,7 +49,7 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("reading: %v", err)
 		}
 		if now, err := v.Status(t.Context()); err != nil || now.PID != status.PID {
-			t.Errorf("the server ended: %+v, %v", now, err)
+			t.Errorf("the server exited: %+v, %v", now, err)
 		}
 		if round%2 == 0 {
 			if err := unix.Kill(status.PID, unix.SIGKILL); err != nil {

@@ -51,7 +51,7 @@ func TestWatchesWithLowMemory(t *testing.T) {
 		t.Errorf("the server does not respond: %v", err)
 	}
 	if after, err := v.Status(t.Context()); err != nil || after.PID != before.PID {
-		t.Errorf("the server ended: %+v, %v", after, err)
+		t.Errorf("the server exited: %+v, %v", after, err)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestRepairs(t *testing.T) {
 		t.Skip("it takes minutes: run `make torture`")
 	}
 	for name, situation := range map[string]func(s *site){
-		"a deleted agent whose pod CIDR is taken says so":       deletedAgentReturns,
+		"a deleted agent whose pod CIDR is taken reports that":  deletedAgentReturns,
 		"a copy of an agent is rejected once a server responds": agentIsCopiedOffline,
 		"a rolled-back server does not elect a lagging one":     rolledBackServerMeetsLaggingOne,
 		"an interrupted recovery yields to a quorum":            recoveryIsAbandoned,

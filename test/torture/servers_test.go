@@ -42,7 +42,7 @@ func TestServersAreLinearizable(t *testing.T) {
 		for i := range s.all {
 			s.write(i)
 		}
-		t.Logf("  all servers take writes %v after the end", time.Since(ended).Round(time.Millisecond))
+		t.Logf("  all servers accept writes %v after the fault", time.Since(ended).Round(time.Millisecond))
 		w.catchUp()
 	}
 	w.stop()
@@ -158,7 +158,7 @@ func (s *servers) leader() (leads int) {
 // write returns when a server has acknowledged a write.
 func (s *servers) write(server int) {
 	s.Helper()
-	s.all[server].until(fmt.Sprint("server ", server, " takes writes"), func() bool {
+	s.all[server].until(fmt.Sprint("server ", server, " accepts writes"), func() bool {
 		ctx, cancel := context.WithTimeout(s.Context(), requestTimeout)
 		defer cancel()
 		return s.probe(ctx, server) == nil
@@ -190,10 +190,10 @@ func (s *servers) checkAvailable(server int) {
 	}, 50*time.Millisecond)
 	first := time.Since(began)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		s.Errorf("server %d, which has the majority, takes no write", server)
+		s.Errorf("server %d, which has quorum, accepts no write", server)
 	}
 	writes.Wait()
-	s.Logf("  another server takes writes after %v; the one that began with the fault took %v", first.Round(time.Millisecond), waited.Round(time.Millisecond))
+	s.Logf("  another server accepts writes after %v; the one that began with the fault took %v", first.Round(time.Millisecond), waited.Round(time.Millisecond))
 }
 
 func (s *servers) probe(ctx context.Context, server int) error {

@@ -33,15 +33,15 @@ func TestSessionsWithLowMemory(t *testing.T) {
 
 	open, end, rejected := v.openSessions(wanted, pods)
 	used := residentMemory(t, before.PID)
-	t.Logf("%d sessions are open, each takes %d kB of the server; refused: %v", open, (used-full)/max(open, 1)/1000, rejected)
+	t.Logf("%d sessions are open, each uses %d kB of server memory; rejected: %v", open, (used-full)/max(open, 1)/1000, rejected)
 	if rejected != nil {
-		t.Errorf("one of %d sessions is refused", wanted)
+		t.Errorf("one of %d sessions is rejected", wanted)
 	}
 	if _, err := v.client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{}); err != nil {
 		t.Errorf("the server does not respond: %v", err)
 	}
 	if after, err := v.Status(t.Context()); err != nil || after.PID != before.PID || after.KeeperPID != before.KeeperPID {
-		t.Errorf("a process ended: %+v, %v", after, err)
+		t.Errorf("a process exited: %+v, %v", after, err)
 	}
 	end()
 	all, err := v.client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})

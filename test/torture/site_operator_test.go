@@ -126,7 +126,7 @@ func (s *site) startInterrupted(h *host, command string, cut interruption, miles
 	return s.start(h, command)
 }
 
-// isStuck reports whether a command says that it may wait forever.
+// isStuck reports whether a command reports that it may wait forever.
 func isStuck(c *invocation) bool { return strings.Contains(c.output(), "press Ctrl-C") }
 
 // complete waits for a command, and follows the advice of its errors until it succeeds. It returns the last output. The

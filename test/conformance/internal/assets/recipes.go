@@ -8,7 +8,7 @@ import (
 	imageutils "k8s.io/kubernetes/test/utils/image"
 )
 
-// recipe says how one image of the suite is made: a base, files on top, and what
+// recipe describes one image of the suite: a base, files on top, and what
 // runs in it. The name and tag are the suite's own.
 type recipe struct {
 	image  imageutils.ImageID
@@ -17,7 +17,7 @@ type recipe struct {
 	config v1.Config
 }
 
-// base is the lowest layer, shared by the images that are made on it.
+// base is the lowest layer, shared by the images that are built on it.
 type base string
 
 const (
@@ -29,8 +29,8 @@ const (
 const defaultPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // recipes of all the images that the conformance tests run, and of some that only
-// other tests do. Upstream's are made on Alpine and on Docker's official images;
-// these have Debian's packages of the same programs, so versions inside differ.
+// other tests do. Upstream's are based on Alpine and on Docker's official images;
+// these have Debian's packages of the same software, so versions inside differ.
 //
 // Two images are missing on purpose: the tests expect that they can't be pulled.
 func recipes(programs, source string) []recipe {
@@ -90,7 +90,7 @@ func pauseRecipe(programs string) recipe {
 	return recipe{imageutils.Pause, scratch, files, v1.Config{Entrypoint: []string{"/pause"}, User: "65535:65535", Env: []string{defaultPath}}}
 }
 
-// packages of the Debian layer: what the programs of all images on it call.
+// packages of the Debian layer: the dependencies of all images on it.
 var packages = []string{
 	"bash", "bind9-dnsutils", "ca-certificates", "curl", "iperf", "iproute2", "iputils-ping", "netcat-openbsd",
 	"nginx-light", "perl-base", "procps", "socat", "stress", "util-linux",
