@@ -28,17 +28,17 @@ func (c config) run(ctx context.Context) error {
 		selectSpecs, judge = c.nodeSpecs, c.judgeNode
 	}
 	var made assets.Assets
+	var specs []suite.Spec
 	err := c.transfer.Obtain(ctx, &made, func() (err error) {
 		made, err = assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Minor: c.minor, Given: c.given, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
-		if err == nil && !c.list {
-			_, err = selectSpecs(ctx, made) // caches the list of specs among the programs
+		if err == nil {
+			specs, err = selectSpecs(ctx, made) // before packing, because it caches the list of specs among the programs
 		}
 		return err
 	}, &made.Programs, &made.Images)
-	if err != nil {
-		return err
+	if err == nil && c.transfer.IsPacked() {
+		specs, err = selectSpecs(ctx, made)
 	}
-	specs, err := selectSpecs(ctx, made)
 	if err != nil {
 		return err
 	}

@@ -23,11 +23,14 @@ func (t *Transfer) AddFlags(f *flag.FlagSet) {
 	f.StringVar(&t.from, "packed", "", "build nothing, and use the directory that -pack wrote")
 }
 
+// IsPacked reports whether the assets come from a pack.
+func (t Transfer) IsPacked() bool { return t.from != "" }
+
 const packIndex = "assets.json"
 
 // Obtain fills in value, by calling build or from a pack. paths are the fields of value that name files or directories.
 func (t Transfer) Obtain(ctx context.Context, value any, build func() error, paths ...*string) error {
-	if t.from != "" {
+	if t.IsPacked() {
 		return t.unpack(value, paths)
 	}
 	if err := build(); err != nil || t.to == "" {
