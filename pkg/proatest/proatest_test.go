@@ -57,6 +57,18 @@ func TestAPIOnly(t *testing.T) {
 	}
 }
 
+func TestOlderVersionWithABetaAPI(t *testing.T) {
+	c := proatest.Start(t, proatest.APIOnly(), proatest.KubernetesVersion("1.34"),
+		proatest.FeatureGates("MutatingAdmissionPolicy=true"), proatest.RuntimeConfig("admissionregistration.k8s.io/v1beta1=true"))
+	client := clientOf(t, c.User("root", "system:masters"))
+	if v, err := client.Discovery().ServerVersion(); err != nil || v.Minor != "34" {
+		t.Errorf("version %v, %v", v, err)
+	}
+	if _, err := client.AdmissionregistrationV1beta1().MutatingAdmissionPolicies().List(t.Context(), metav1.ListOptions{}); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestPod runs a pod from an image that is made of a Go package.
 func TestPod(t *testing.T) {
 	if os.Geteuid() != 0 {

@@ -9,6 +9,7 @@ import (
 type API struct {
 	minor Minor
 	gates []string        // turned on against the version's default
+	off   []string        // turned off against it
 	beta  map[string]bool // by the subject of a Beta fact
 }
 
@@ -16,12 +17,12 @@ type API struct {
 func (a API) Minor() Minor { return cmp.Or(a.minor, Latest) }
 
 // IsDefault reports whether no row of the table changes anything.
-func (a API) IsDefault() bool { return a.Minor() == Latest && len(a.beta) == 0 }
+func (a API) IsDefault() bool { return a.Minor() == Latest && len(a.beta)+len(a.off) == 0 }
 
 // Enabled reports whether a feature is on. A removed gate keeps its last state.
 func (a API) Enabled(gate string) bool {
 	f, _ := lookup(Gate, gate)
-	return f.on != 0 && f.on <= a.Minor() || slices.Contains(a.gates, gate)
+	return f.on != 0 && f.on <= a.Minor() && !slices.Contains(a.off, gate) || slices.Contains(a.gates, gate)
 }
 
 // ExtraGates returns the gates that are on against the version's default.

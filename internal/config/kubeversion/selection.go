@@ -53,6 +53,9 @@ func (s Selection) With(want Selection) (Selection, error) {
 	}
 	api, err := next.Resolve()
 	if err != nil {
+		if _, own := (Selection{next.Version, want.FeatureGates, want.RuntimeConfig}).Resolve(); own == nil {
+			err = fmt.Errorf("%w. The cluster remembers that setting: give --feature-gates or --runtime-config a new list, or %s", err, None)
+		}
 		return s, err
 	}
 	next.Version = api.Minor().String()
@@ -101,6 +104,8 @@ func (a *API) setGate(name string, on bool) error {
 	case f.Since > a.minor:
 		return fmt.Errorf("unknown in Kubernetes %s; it was added in %s", a.minor, f.Since)
 	case on == a.Enabled(name):
+	case !on && f.early:
+		a.off = append(a.off, name)
 	case !on:
 		return fmt.Errorf("it is on in Kubernetes %s, and proa cannot turn it off", a.minor)
 	case !f.optional:

@@ -50,12 +50,19 @@ func TestResolve(t *testing.T) {
 	}
 }
 
+func TestGateThatIsOnOnlyInProaCanBeTurnedOff(t *testing.T) {
+	if api, err := selection("", "ContainerStopSignals=false", "").Resolve(); err != nil || !api.Lacks(Rule, "stop-signals") {
+		t.Errorf("got %v, %v", api, err)
+	}
+}
+
 func TestChangesOfACluster(t *testing.T) {
 	have := selection("1.35", "DRADeviceTaints=false", "")
 	for _, c := range []struct{ version, gates, want string }{
 		{"", "", "{1.35 [DRADeviceTaints=false] []} <nil>"},
 		{"v1.37.0", None, "{1.37 [] []} <nil>"},
 		{"1.36", "", `"DRADeviceTaints": it is on`},
+		{"1.36", "", "The cluster remembers that setting"},
 		{"1.34", "", "cannot lower"},
 	} {
 		if got := fmt.Sprint(have.With(selection(c.version, c.gates, ""))); !strings.Contains(got, c.want) {
@@ -66,7 +73,7 @@ func TestChangesOfACluster(t *testing.T) {
 
 // After Oldest is raised, this test names the rows to delete.
 func TestEveryFactSeparatesTheOldestVersionFromTheLatest(t *testing.T) {
-	for _, kind := range []Kind{Resource, Field, Rule, Plugin, Role} {
+	for _, kind := range []Kind{Resource, Field, Rule, Plugin, Role, Enum, Required, Optional} {
 		for _, f := range Facts(kind) {
 			if (API{minor: Oldest}).holds(f) || !(API{}).holds(f) {
 				t.Errorf("%s %s does not", kind, f.Subject)

@@ -27,6 +27,9 @@ const (
 	Rule         Kind = "rule"
 	Plugin       Kind = "plugin"
 	Role         Kind = "role"
+	Enum         Kind = "enum"
+	Required     Kind = "required"
+	Optional     Kind = "optional"
 )
 
 // Fact is a row of the table.
@@ -34,11 +37,12 @@ type Fact struct {
 	Subject        string
 	Since, Removed Minor // 0 if that is outside the served versions
 	Gates          []string
-	DroppedFrom    Minor
+	KeptIn         Minor
 	Defaulted      bool
 
 	on       Minor // when a gate became the default; 0 if it never did
 	optional bool
+	early    bool
 }
 
 // ExistsIn reports whether a version has the subject, be it behind a gate.
@@ -80,8 +84,8 @@ func (f *Fact) set(attribute string) (err error) {
 		f.Since, err = ParseMinor(value)
 	case "removed":
 		f.Removed, err = ParseMinor(value)
-	case "dropped":
-		f.DroppedFrom, err = ParseMinor(value)
+	case "kept":
+		f.KeptIn, err = ParseMinor(value)
 	case "on":
 		if f.on = max(f.Since, Oldest); value != "" {
 			f.on, err = ParseMinor(value)
@@ -90,6 +94,8 @@ func (f *Fact) set(attribute string) (err error) {
 		f.Gates = strings.Split(value, ",")
 	case "optional":
 		f.optional = true
+	case "early":
+		f.early = true
 	case "defaulted":
 		f.Defaulted = true
 	default:

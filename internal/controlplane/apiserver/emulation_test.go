@@ -130,6 +130,8 @@ func TestDiscoveryAndNodesFollowARaisedVersion(t *testing.T) {
 	s.expect("GET /openapi/v3", "", group+"/v1beta1", "storagemigration")
 	s.expect("GET /openapi/v3/"+group+"/v1beta1", "", "v1beta1.MutatingAdmissionPolicy", "admissionregistration.v1.")
 	s.expect("GET /openapi/v2", "", `"hostnameOverride"`, `"declaredFeatures"`, "v1.MutatingAdmissionPolicy", "csinodes/{name}/status")
+	s.expect("GET /openapi/v3/apis/apps/v1", "", `"enum":["Equal","Exists"]`, `"required":["spec"]`)
+	s.expect("GET /openapi/v3/apis/scheduling.k8s.io/v1", "", `"required":["value"]`)
 	s.expect("POST /"+group+"/v1beta1/mutatingadmissionpolicybindings", `{"metadata": {"name": "b"}, "spec": {"policyName": "p"}}`, "201 ")
 	_, err := s.Client.CoreV1().Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: corev1.NodeStatus{
 		DeclaredFeatures: []string{"SentAsProtobuf"}, NodeInfo: corev1.NodeSystemInfo{KubeletVersion: kubeversion.Latest.Release() + "+proa"},
@@ -175,4 +177,9 @@ func TestComponentsNeedNotKnowTheVersion(t *testing.T) {
 	if got, err := claims.UpdateStatus(ctx, claim, metav1.UpdateOptions{}); err != nil || got.ResourceVersion != claim.ResourceVersion {
 		t.Errorf("an update of a dropped condition was stored: %v, %v", got, err)
 	}
+}
+
+func TestGateDoesNotRequireAFieldOfALaterVersion(t *testing.T) {
+	s := startEmulating(t, &kubeversion.Selection{Version: "1.35", FeatureGates: []string{"VolumeLimitScaling=true"}})
+	s.expect("POST /apis/storage.k8s.io/v1/csidrivers", `{"metadata": {"name": "d"}}`, "201 ", "preventPodSchedulingIfMissing")
 }

@@ -1,9 +1,15 @@
 package apiserver
 
 import (
+	"context"
 	"fmt"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/registry/rest"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
@@ -67,6 +73,9 @@ func (s *Server) newStorages() (storageByVersion, error) {
 	s.addNamespaces(all)
 	services := s.serviceAllocation()
 	services.store.AfterDelete = services.AfterDelete
+	for _, store := range s.stores {
+		s.deleteCompanions(store)
+	}
 	for gvr, store := range made {
 		for name := range store.Resource().Subresources {
 			all.add(gvr.GroupVersion(), gvr.Resource+"/"+name, store.Subresource(name))
@@ -81,6 +90,26 @@ func (s *Server) newStorages() (storageByVersion, error) {
 	s.addScales(all)
 	s.addIdentity(all)
 	return all, nil
+}
+
+// deleteCompanions implements resource.Resource.Companion.
+func (s *Server) deleteCompanions(store *registry.Store) {
+	companions, next := s.stores[store.Resource().Companion], store.AfterDelete
+	if companions == nil {
+		return
+	}
+	store.AfterDelete = func(obj runtime.Object, o *metav1.DeleteOptions) {
+		if next != nil {
+			next(obj, o)
+		}
+		m := obj.(metav1.Object)
+		ctx, cancel := context.WithTimeout(request.WithNamespace(context.Background(), m.GetNamespace()), 10*time.Second)
+		defer cancel()
+		_, _, err := companions.Delete(ctx, m.GetName(), rest.ValidateAllObjectFunc, &metav1.DeleteOptions{DryRun: o.DryRun})
+		if err != nil && !apierrors.IsNotFound(err) {
+			s.log.Warn("Failed to delete a dependent object", "resource", store.Resource().Companion, "namespace", m.GetNamespace(), "name", m.GetName(), "err", err)
+		}
+	}
 }
 
 var coreV1 = schema.GroupVersion{Version: "v1"}

@@ -1,7 +1,7 @@
 # The accepted differences, other than those of wording. A match applies to "REQUEST | PATH | OFFICIAL | PROA" for each
 # value that differs in a response, and to the lines that the comparisons of discovery and identities print.
 - versions: 1.34 1.35 1.36 1.37
-  match: '^only proa has .*metrics'
+  match: '^only proa has (preferred version metrics\.k8s\.io/|(resource|v[23] path) /apis/metrics\.k8s\.io/|v[23] field io\.k8s\.metrics\.)'
   reason: The metrics API is built in.
 - versions: 1.34 1.35 1.36
   match: '(CSINode|csinodes).* \| \.status \| – \| \{}$|CSINode \S+ a with status = .* \| warnings|^only proa has .*storage\.v1\.(CSINode\.status|CSINodeStatus|StorageHealth)'
@@ -40,20 +40,14 @@
   match: '^only proa allows: node (create|patch|update) events\.events\.k8s\.io '
   reason: The node authorizer is the latest one. These are the Events that nodes may write through the core group in every version.
 - versions: "1.35"
-  match: '^proa lacks v[23] field \S+\.(PodSpec\.workloadRef|WorkloadReference\.\w+)$'
+  match: '^proa lacks v[23] field \S+\.(PodSpec\.workloadRef|WorkloadReference\.\w+)( required)?$'
   reason: An alpha field that was off, and that the next release removed from the Go types.
 - versions: "1.36"
-  match: '^proa lacks v[23] field \S+\.(NodeAllocatableResourceClaimStatus\.resources|Device\.nodeAllocatableResourceMappings|NodeAllocatableResourceMapping\.\w+)$'
+  match: '^proa lacks v[23] field \S+\.(NodeAllocatableResourceClaimStatus\.resources|Device\.nodeAllocatableResourceMappings|NodeAllocatableResourceMapping\.\w+)( required)?$'
   reason: Likewise.
 - versions: "1.36"
   match: '^v1/Pod PUT a/status with status\.nodeAllocatableResourceClaimStatuses.* \| \.metadata\.managedFields'
   reason: This alpha field is dropped by both servers, but its manager is recorded, and its list type has changed since.
-- versions: 1.34 1.36
-  match: '/ResourceClaim POST a with spec\.devices\.constraints\[0]\.distinctAttribute = \S+ \| code 422, not 201'
-  reason: A malformed name is rejected. Those releases did not look at it if the constraint also had a matchAttribute.
-- versions: "1.35"
-  match: '^v1/Node PUT a/status with status\.declaredFeatures\[0] = '
-  reason: That release forgot to drop the field from status updates, and relied on kubelets not to send it. proa's node agent always sends it.
-- versions: "1.35"
-  match: '/ResourceClaim PUT a/status with status\.allocation\.allocationTimestamp = \S+ \| \.status\.allocation\.allocationTimestamp '
-  reason: That release alone forgot to drop this field, whose gate was off.
+- versions: "1.37"
+  match: '^stop-signals: 1, .* \| \.spec\.containers\[0]\.lifecycle \| – '
+  reason: proa implements this alpha field, and its earlier releases kept it. ContainerStopSignals=false drops it.

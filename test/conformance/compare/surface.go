@@ -16,7 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 )
 
-// compareSurface compares what both servers publish: their version, discovery, and the paths and fields of OpenAPI.
+// compareSurface compares what both servers publish: their version, discovery, and the paths of OpenAPI and its
+// fields, with their enums and whether they are required.
 func compareSurface(ctx context.Context, servers pair, known knownDifferences) error {
 	official, own := surface{sets.New[string](), servers.official}, surface{sets.New[string](), servers.own}
 	if err := errors.Join(official.readDiscovery(ctx), own.readDiscovery(ctx), official.readOpenAPI(ctx), own.readOpenAPI(ctx)); err != nil {
@@ -83,7 +84,10 @@ func (s surface) readOpenAPI(ctx context.Context) error {
 }
 
 func (s surface) readDocument(ctx context.Context, format, name string) error {
-	type types map[string]struct{ Properties map[string]struct{} }
+	type types map[string]struct {
+		Properties map[string]struct{ Enum []string }
+		Required   []string
+	}
 	var document struct {
 		Paths       map[string]struct{}
 		Definitions types
@@ -97,8 +101,12 @@ func (s surface) readDocument(ctx context.Context, format, name string) error {
 	}
 	for _, all := range []types{document.Definitions, document.Components.Schemas} {
 		for name, t := range all {
-			for field := range t.Properties {
-				s.Insert(format + " field " + name + "." + field)
+			for field, p := range t.Properties {
+				line := format + " field " + name + "." + field
+				if slices.Contains(t.Required, field) {
+					line += " required"
+				}
+				s.Insert(strings.Join(append([]string{line}, p.Enum...), " "))
 			}
 		}
 	}

@@ -6,7 +6,7 @@
 //	resources.go   a resource → one that drops fields, and has the older rules
 //	rules.go       older defaults and validation; also rules_pod.go and rules_devices.go, built on hooks.go
 //	roles.go       older default roles
-//	openapi.go     older OpenAPI documents
+//	openapi.go     older OpenAPI documents; schemas.go edits their fields
 //	libraries.go   the process-wide gates and CEL version of k8s.io/apiserver
 package emulation
 
@@ -36,7 +36,7 @@ func New(api kubeversion.API) *Emulator {
 			e.unknown.names = append(e.unknown.names, f.Subject)
 			continue
 		}
-		if api.Minor() < f.DroppedFrom {
+		if api.Minor() == f.KeptIn {
 			continue
 		}
 		gate := f.Gates[0]

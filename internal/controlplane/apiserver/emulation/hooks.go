@@ -158,10 +158,12 @@ func accepting[T runtime.Object](path, detail string) rule {
 func notWarning[T runtime.Object](text string) rule {
 	matches := func(warning string) bool { return strings.Contains(warning, text) }
 	return func(r *resource.Resource) {
-		if create, update := r.Warn, r.WarnUpdate; is[T](r) {
+		if create := r.Warn; is[T](r) {
 			r.Warn = func(ctx context.Context, obj runtime.Object) []string {
 				return slices.DeleteFunc(create(ctx, obj), matches)
 			}
+		}
+		if update := r.WarnUpdate; is[T](r) && update != nil {
 			r.WarnUpdate = func(ctx context.Context, obj, old runtime.Object) []string {
 				return slices.DeleteFunc(update(ctx, obj, old), matches)
 			}

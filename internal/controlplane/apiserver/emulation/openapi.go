@@ -31,14 +31,7 @@ func (e *Emulator) EditDocument(name string, document map[string]any) {
 		schemas = child(child(document, "components"), "schemas")
 	}
 	child(document, "info")["version"] = e.api.Minor().Release()
-	for _, f := range e.unknown.names {
-		dot := strings.LastIndex(f, ".")
-		for schemaName := range schemas {
-			if strings.HasSuffix(schemaName, "."+f[:dot]) {
-				delete(child(child(schemas, schemaName), "properties"), f[dot+1:])
-			}
-		}
-	}
+	e.editSchemas(schemas)
 	for _, r := range e.beta {
 		addBeta(paths, schemas, r)
 	}

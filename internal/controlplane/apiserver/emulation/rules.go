@@ -3,6 +3,7 @@ package emulation
 import (
 	"context"
 	"slices"
+	"strings"
 
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
@@ -37,6 +38,9 @@ var rules = map[string]rule{
 	"container-restart-rules":              droppingFromPodSpecs(dropRestartRules),
 	"csidriver-scheduling-required":        accepting[*storagev1.CSIDriver]("preventPodSchedulingIfMissing", ""),
 	"csinode-allocatable-mutable":          rejectingUpdate("", checkAllocatable),
+	"device-effect-none":                   forDevices(rejecting(checkTolerationEffects)),
+	"distinct-attribute-always-validated":  forDevices(ignoringSecondAttribute),
+	"endpoints-outlive-service":            deletingEndpointsWithService,
 	"external-ips-deprecated":              notWarning[*v1.Service]("spec.externalIPs is deprecated"),
 	"generate-name-ignored":                both(rejecting(checkGenerateName[*v1.ReplicationController]), rejecting(checkGenerateName[*resourcev1.DeviceClass])),
 	"image-volumes":                        droppingFromPodSpecs(dropImageVolumes),
@@ -45,21 +49,25 @@ var rules = map[string]rule{
 	"job-scheduling-mutable-after-start":   rejectingUpdate("", checkStartedJob),
 	"job-updates-validated-less":           both(validatingJobsAsNew, rejectingUpdate("", checkNewGenerateName[*batchv1.Job])),
 	"networkpolicy-updates-validated-less": rejectingUpdate("", checkNewGenerateName[*networkingv1.NetworkPolicy]),
+	"nodes-declare-features":               withoutDeclaredFeatures,
 	"nomination-of-bound-pod-rejected":     accepting[*v1.Pod]("nominatedNodeName", "already bound"),
 	"pod-limits-from-containers":           withOlderPodResourceDefaults,
 	"prefer-close-deprecated":              notWarning[*v1.Service](`"PreferClose" is deprecated`),
+	"quota-requests-above-limits-warned":   notWarning[*v1.ResourceQuota]("should be less than"),
 	"resize-init-containers":               rejectingUpdate("resize", checkInitResize),
 	"resize-pod-resources":                 both(ignoringPodResize, rejectingUpdate("resize", checkPodResize)),
 	"resize-with-claims":                   rejectingUpdate("resize", checkResizeWithClaims),
 	"restart-all-containers":               forPodSpecs(rejecting(checkRestartActions)),
 	"scale-metadata-ignored":               withScaleMetadataCheck,
-	"selectors-see-sharing":                withoutSharingInSelectors,
+	"selectors-see-sharing":                forDevices(withoutSharingInSelectors),
 	"selinux-mount-option":                 forPodSpecs(rejecting(checkSELinuxChangePolicy)),
 	"service-name-starts-with-digit":       both(rejecting(checkServiceName), rejecting(checkBackendNames)),
 	"servicecidr-status-protected":         withWritableServiceCIDRStatus,
 	"slices-selected-by-pool":              withoutPoolSelector,
 	"static-suffix-reserved":               withoutReservedSuffix,
 	"status-uid-32-bits":                   rejecting(checkReportedUIDs),
+	"stop-signals":                         droppingFromPodSpecs(dropStopSignals),
+	"sys-admin-tolerated-in-updates":       forPodSpecs(both(rejectingUpdate("", checkSysAdmin), rejectingUpdate("ephemeralcontainers", checkSysAdmin))),
 	"template-image-reference-required":    forPodSpecs(withOptionalImageReference),
 }
 
@@ -200,4 +208,22 @@ func withScaleMetadataCheck(r *resource.Resource) {
 		path := field.NewPath("metadata")
 		return append(validation.ValidateObjectMeta(m, true, validation.NameIsDNSSubdomain, path), meta.Finalizers(path.Child("finalizers"), m.Finalizers)...)
 	}
+}
+
+func deletingEndpointsWithService(r *resource.Resource) {
+	if is[*v1.Service](r) {
+		r.Companion = "endpoints"
+	}
+}
+
+// withoutDeclaredFeatures drops the list from new nodes, as upstream did. Upstream kept it in status updates and relied
+// on kubelets not to send it, so it is also dropped from proa's nodes.
+func withoutDeclaredFeatures(r *resource.Resource) {
+	drop(r, func(n, old *v1.Node) bool {
+		if n.Status.DeclaredFeatures == nil || old != nil && !strings.HasSuffix(n.Status.NodeInfo.KubeletVersion, ownBuild) {
+			return false
+		}
+		n.Status.DeclaredFeatures = nil
+		return true
+	})
 }

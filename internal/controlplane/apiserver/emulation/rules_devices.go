@@ -1,6 +1,7 @@
 package emulation
 
 import (
+	"slices"
 	"strings"
 	"sync"
 
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apiserver/pkg/cel/environment"
 	"k8s.io/dynamic-resource-allocation/cel"
 
+	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
@@ -18,16 +20,23 @@ var plainCompiler = sync.OnceValue(func() func(string, cel.Options) cel.Compilat
 	return cel.GetCompiler(cel.Features{}).CompileCELExpression
 })
 
-func withoutSharingInSelectors(r *resource.Resource) {
-	if r.GroupVersion == resourcev1.SchemeGroupVersion {
-		aroundCheck(r, func(w write[runtime.Object], latest validator[runtime.Object]) field.ErrorList {
-			// Compile only valid objects, whose selectors are limited in number and size.
-			if errs := latest(w); len(errs) > 0 || len(checkPlainSelectors(w.old)) > 0 {
-				return errs
-			}
-			return checkPlainSelectors(w.obj)
-		})
+// forDevices limits a rule to the kinds of resource.k8s.io.
+func forDevices(apply rule) rule {
+	return func(r *resource.Resource) {
+		if r.GroupVersion == resourcev1.SchemeGroupVersion {
+			apply(r)
+		}
 	}
+}
+
+func withoutSharingInSelectors(r *resource.Resource) {
+	aroundCheck(r, func(w write[runtime.Object], latest validator[runtime.Object]) field.ErrorList {
+		// Compile only valid objects, whose selectors are limited in number and size.
+		if errs := latest(w); len(errs) > 0 || len(checkPlainSelectors(w.old)) > 0 {
+			return errs
+		}
+		return checkPlainSelectors(w.obj)
+	})
 }
 
 func checkPlainSelectors(obj runtime.Object) field.ErrorList {
@@ -42,23 +51,59 @@ func checkPlainSelectors(obj runtime.Object) field.ErrorList {
 	return nil
 }
 
-func selectorsOf(obj runtime.Object) (all []resourcev1.DeviceSelector) {
-	var requests []resourcev1.DeviceRequest
+// claimOf returns the devices that an object claims, and their path.
+func claimOf(obj runtime.Object) (resourcev1.DeviceClaim, *field.Path) {
 	switch o := obj.(type) {
-	case *resourcev1.DeviceClass:
-		return o.Spec.Selectors
 	case *resourcev1.ResourceClaim:
-		requests = o.Spec.Devices.Requests
+		return o.Spec.Devices, field.NewPath("spec", "devices")
 	case *resourcev1.ResourceClaimTemplate:
-		requests = o.Spec.Spec.Devices.Requests
+		return o.Spec.Spec.Devices, field.NewPath("spec", "spec", "devices")
 	}
-	for _, r := range requests {
-		if r.Exactly != nil {
-			all = append(all, r.Exactly.Selectors...)
-		}
-		for _, alternative := range r.FirstAvailable {
-			all = append(all, alternative.Selectors...)
+	return resourcev1.DeviceClaim{}, nil
+}
+
+// alternativesOf returns the selectors and tolerations of each way to satisfy a request.
+func alternativesOf(r resourcev1.DeviceRequest) []resourcev1.DeviceSubRequest {
+	if r.Exactly != nil {
+		return []resourcev1.DeviceSubRequest{{Selectors: r.Exactly.Selectors, Tolerations: r.Exactly.Tolerations}}
+	}
+	return r.FirstAvailable
+}
+
+func selectorsOf(obj runtime.Object) (all []resourcev1.DeviceSelector) {
+	if class, ok := obj.(*resourcev1.DeviceClass); ok {
+		return class.Spec.Selectors
+	}
+	claim, _ := claimOf(obj)
+	for _, r := range claim.Requests {
+		for _, a := range alternativesOf(r) {
+			all = append(all, a.Selectors...)
 		}
 	}
 	return all
+}
+
+func checkTolerationEffects(obj runtime.Object) field.ErrorList {
+	const none = resourcev1.DeviceTaintEffectNone
+	claim, path := claimOf(obj)
+	for i, r := range claim.Requests {
+		for _, a := range alternativesOf(r) {
+			if slices.ContainsFunc(a.Tolerations, func(t resourcev1.DeviceToleration) bool { return t.Effect == none }) {
+				return meta.Supported(path.Child("requests").Index(i), none, resourcev1.DeviceTaintEffectNoExecute, resourcev1.DeviceTaintEffectNoSchedule)
+			}
+		}
+	}
+	return nil
+}
+
+// ignoringSecondAttribute accepts any distinctAttribute in a constraint that also has a matchAttribute.
+func ignoringSecondAttribute(r *resource.Resource) {
+	aroundCheck(r, func(w write[runtime.Object], latest validator[runtime.Object]) field.ErrorList {
+		claim, path := claimOf(w.obj)
+		ignored := map[string]bool{}
+		for i, c := range claim.Constraints {
+			ignored[path.Child("constraints").Index(i).Child("distinctAttribute").String()] = c.MatchAttribute != nil
+		}
+		return slices.DeleteFunc(latest(w), func(e *field.Error) bool { return ignored[e.Field] })
+	})
 }

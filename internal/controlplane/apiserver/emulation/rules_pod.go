@@ -104,6 +104,18 @@ func dropRestartRules(spec *v1.PodSpec) (found bool) {
 	return found
 }
 
+func dropStopSignals(spec *v1.PodSpec) (found bool) {
+	for c := range podspec.All(spec) {
+		if c.Lifecycle == nil || c.Lifecycle.StopSignal == nil {
+			continue
+		}
+		if c.Lifecycle.StopSignal, found = nil, true; *c.Lifecycle == (v1.Lifecycle{}) {
+			c.Lifecycle = nil
+		}
+	}
+	return found
+}
+
 func checkRestartActions(obj runtime.Object) (errs field.ErrorList) {
 	spec, path := podSpecOf(obj)
 	check := func(list string, containers []v1.Container) {
@@ -242,4 +254,15 @@ func checkReportedUIDs(pod *v1.Pod) (errs field.ErrorList) {
 	check("initContainerStatuses", pod.Status.InitContainerStatuses)
 	check("ephemeralContainerStatuses", pod.Status.EphemeralContainerStatuses)
 	return errs
+}
+
+func checkSysAdmin(obj, _ runtime.Object) field.ErrorList {
+	spec, path := podSpecOf(obj)
+	for c := range podspec.All(spec) {
+		s := c.SecurityContext
+		if s != nil && !meta.Deref(s.AllowPrivilegeEscalation, true) && s.Capabilities != nil && slices.Contains(s.Capabilities.Add, "CAP_SYS_ADMIN") {
+			return field.ErrorList{field.Invalid(field.NewPath(path), c.Name, "a container with CAP_SYS_ADMIN cannot set allowPrivilegeEscalation to false")}
+		}
+	}
+	return nil
 }

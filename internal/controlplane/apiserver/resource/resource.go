@@ -60,6 +60,8 @@ type Resource struct {
 	OrphanByDefault bool
 	// OrphanWarning, if not empty, is sent to clients that delete an object without a propagation policy.
 	OrphanWarning string
+	// Companion optionally names a resource whose object of the same name is deleted along with this one.
+	Companion string
 
 	// Subresources maps a subresource name to its update rules. It covers subresources that only update the object,
 	// such as "status", "ephemeralcontainers", "resize", "approval" and "finalize".

@@ -157,6 +157,29 @@
   requests:
   - {send: POST /apis/storage.k8s.io/v1/csinodes, body: {metadata: {name: counted}, spec: {drivers: [{name: a.b, nodeID: x}]}}}
   - {send: PATCH /apis/storage.k8s.io/v1/csinodes/counted, body: {spec: {drivers: [{name: a.b, nodeID: x, allocatable: {count: 1}}]}}}
+- name: device-effect-none
+  version: "1.34"
+  want: ^422
+  requests:
+  - send: POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims?dryRun=All
+    body: {metadata: {name: c}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: c, tolerations: [{key: k, effect: None}]}}]}}}
+- name: distinct-attribute-always-validated
+  version: "1.36"
+  want: ^201
+  requests:
+  - {send: "POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims?dryRun=All", body: {metadata: {name: c}, spec: {devices: {constraints: [distinctAttribute: "!"]}}}}
+  - send: POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims?dryRun=All
+    body: {metadata: {name: c}, spec: {devices: {constraints: [{matchAttribute: a.b/c, distinctAttribute: "!"}]}}}
+- name: endpoints-outlive-service
+  version: "1.36"
+  want: ^404
+  requests:
+  - {send: POST /api/v1/namespaces/default/services, body: {metadata: {name: brief}, spec: {ports: [port: 80]}}}
+  - {send: POST /api/v1/namespaces/default/endpoints, body: {metadata: {name: brief}}}
+  - send: DELETE /api/v1/namespaces/default/services/brief?dryRun=All
+  - send: GET /api/v1/namespaces/default/endpoints/brief
+  - send: DELETE /api/v1/namespaces/default/services/brief
+  - send: GET /api/v1/namespaces/default/endpoints/brief
 - name: external-ips-deprecated
   version: "1.35"
   want: ^201 \[]
@@ -200,6 +223,13 @@
   requests:
   - {send: POST /apis/networking.k8s.io/v1/namespaces/default/networkpolicies, body: {metadata: {name: renamed}}}
   - {send: PATCH /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/renamed, body: {metadata: {generateName: A}}}
+- name: nodes-declare-features
+  version: "1.35"
+  want: '"declaredFeatures":\["Later"]'
+  requests:
+  - {send: POST /api/v1/nodes, body: {metadata: {name: declaring}, status: {declaredFeatures: [First]}}}
+  - send: PATCH /api/v1/nodes/declaring/status application/json-patch+json
+    body: [{op: test, path: /status/declaredFeatures, value: null}, {op: add, path: /status/declaredFeatures, value: [Later]}]
 - name: pod-limits-from-containers
   version: "1.36"
   want: Burstable
@@ -212,6 +242,10 @@
   version: "1.34"
   want: ^201 \[]
   requests: [{send: "POST /api/v1/namespaces/default/services?dryRun=All", body: {metadata: {name: s}, spec: {ports: [port: 80], trafficDistribution: PreferClose}}}]
+- name: quota-requests-above-limits-warned
+  version: "1.34"
+  want: ^201 \[]
+  requests: [{send: "POST /api/v1/namespaces/default/resourcequotas?dryRun=All", body: {metadata: {name: q}, spec: {hard: {requests.cpu: "2", limits.cpu: "1"}}}}]
 - name: resize-init-containers
   version: "1.35"
   want: ^422
@@ -283,6 +317,19 @@
   version: "1.36"
   want: ^422
   requests: [{send: PATCH /api/v1/namespaces/default/pods/whole/status, body: {status: {containerStatuses: [{name: c, user: {linux: {uid: 3000000000}}}]}}}]
+- name: stop-signals
+  version: "1.36"
+  want: '^201 .*"image":"i","resources":{},"term'
+  requests:
+  - {send: "POST /api/v1/namespaces/default/pods?dryRun=All", body: {metadata: {name: p}, spec: {os: {name: linux}, containers: [{name: c, image: i, lifecycle: {stopSignal: SIGINT}}]}}}
+- name: sys-admin-tolerated-in-updates
+  version: "1.36"
+  want: ^422
+  requests:
+  - send: POST /api/v1/namespaces/default/podtemplates
+    body: {metadata: {name: admin}, template: {spec: {containers: [{name: c, image: i, securityContext: {capabilities: {add: [CAP_SYS_ADMIN]}}}]}}}
+  - send: PATCH /api/v1/namespaces/default/podtemplates/admin application/strategic-merge-patch+json
+    body: {template: {spec: {containers: [{name: c, securityContext: {allowPrivilegeEscalation: false}}]}}}
 - name: template-image-reference-required
   version: "1.36"
   want: ^201
