@@ -29,7 +29,7 @@ func (s *system) openEtcd(ctx context.Context) error {
 }
 
 func (s *system) issueCerts() error {
-	return s.controlPlane.credentials.fill(credentials.Issue(s.layout.PKI(), s.cluster, s.cluster.RanBefore(s.layout)))
+	return s.controlPlane.credentials.fill(credentials.Issue(s.layout.PKI(), s.cluster, s.cluster.RanBefore(s.layout), s.config.CertifiedNames()...))
 }
 
 func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error {

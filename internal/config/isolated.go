@@ -22,6 +22,8 @@ func (c Config) CheckIsolation() error {
 	switch {
 	case !c.IsIsolated() && c.APIAddress.IsValid():
 		return errors.New("--api-address needs --isolated: other clusters listen on all addresses of the host")
+	case !c.IsIsolated() && len(c.APINames) > 0: // a host could join under one of these names, and get a certificate for it
+		return errors.New("--api-names needs --isolated: for other clusters, `proa kubeconfig --server` works with any name")
 	case c.IsIsolated() && (c.APIOnly || RuntimeSocket(c.CRISocket) != "" || filepath.IsAbs(c.CNI.ConfDir)):
 		return errors.New("an isolated cluster uses the built-in runtime and network: leave out --api-only, --container-runtime-endpoint and --cni-conf-dir")
 	}
@@ -38,6 +40,14 @@ func (c Config) APIAddresses() []string {
 		return []string{loopback, a.String()}
 	}
 	return []string{loopback}
+}
+
+// CertifiedNames returns the names and addresses that the settings add to the API server's certificate.
+func (c Config) CertifiedNames() []string {
+	if c.APIAddress.IsValid() {
+		return append([]string{c.APIAddress.WithZone("").String()}, c.APINames...)
+	}
+	return c.APINames
 }
 
 // customaryPods are the pod CIDRs that manifests for test clusters tend to assume.

@@ -260,7 +260,7 @@ func waitFor(ctx context.Context, c <-chan struct{}) bool {
 func (a *Agent) nodeFacts() container.Node {
 	n := container.Node{
 		Name: a.cfg.NodeName, IPs: a.cfg.HostIPs(), ClusterDomain: a.cfg.ClusterDomain, ClusterDNS: a.cfg.ClusterDNS,
-		LogDir: a.cfg.logDir(), SeccompDir: a.cfg.SeccompDir, Thermal: thermalFiles(), Limits: a.cfg.Limits,
+		LogDir: a.cfg.logDir(), SeccompDir: a.cfg.SeccompDir, Mounts: a.cfg.Mounts, Thermal: thermalFiles(), Limits: a.cfg.Limits,
 	}
 	n.CgroupV2, n.SwapControl = a.cfg.Cgroups.Features()
 	if b, err := os.ReadFile(resolvconf.Find(a.cfg.ResolvConf)); a.cfg.ResolvConf != "" && err == nil {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/execute"
@@ -55,7 +56,8 @@ type Config struct {
 
 	// DataDir is the cluster's data directory. It holds the pods' data and logs, and the agent's saved pod state.
 	DataDir    string
-	SeccompDir string // directory of Localhost profiles; default DataDir/seccomp
+	SeccompDir string          // directory of Localhost profiles; default DataDir/seccomp
+	Mounts     nodespec.Mounts // may provide such profiles at the kubelet's path
 	// ClusterDomain and ClusterDNS configure DNS in pods. ResolvConf is the file for pods with dnsPolicy Default; if it
 	// is empty, they have no DNS server.
 	ClusterDomain string

@@ -187,6 +187,7 @@ func (l Layout) Node() string          { return filepath.Join(l.Data, "node") }
 func (l Layout) Join() string          { return filepath.Join(l.Data, "node", "join") }
 func (l Layout) HostKey() string       { return filepath.Join(l.Data, "node", "host-key.json") }
 func (l Layout) CNI() string           { return filepath.Join(l.Data, "node", "cni") }
+func (l Layout) HostPaths() string     { return filepath.Join(l.Data, "node", "host-paths") }
 func (l Layout) Logs() string          { return filepath.Join(l.Data, "log") }
 func (l Layout) PodLogs() string       { return filepath.Join(l.Data, "log", "pods") }
 func (l Layout) ContainerLogs() string { return filepath.Join(l.Data, "log", "containers") } // links to PodLogs

@@ -54,9 +54,18 @@ func (m Mount) String() string {
 func (mounts Mounts) Resolve(nodePath string) (resolved Mount, ok bool) {
 	resolved, longest := Mount{Host: nodePath, Node: nodePath}, 0
 	for _, m := range mounts {
-		if rest, below := strings.CutPrefix(path.Clean(nodePath)+"/", strings.TrimSuffix(m.Node, "/")+"/"); below && len(m.Node) > longest {
-			resolved.Host, resolved.ReadOnly, longest = filepath.Join(m.Host, rest), m.ReadOnly, len(m.Node)
+		dir := Canonical(m.Node)
+		if rest, below := strings.CutPrefix(Canonical(nodePath)+"/", strings.TrimSuffix(dir, "/")+"/"); below && len(dir) > longest {
+			resolved.Host, resolved.ReadOnly, longest = filepath.Join(m.Host, rest), m.ReadOnly, len(dir)
 		}
 	}
 	return resolved, longest > 0
+}
+
+// Canonical cleans a path of a node, and follows the link from /var/run to /run.
+func Canonical(nodePath string) string {
+	if nodePath = path.Clean(nodePath); strings.HasPrefix(nodePath+"/", "/var/run/") {
+		return strings.TrimPrefix(nodePath, "/var")
+	}
+	return nodePath
 }

@@ -25,6 +25,7 @@ type Settings struct {
 	ServiceCIDRs   CIDRs
 	Isolated       bool
 	APIAddress     netip.Addr
+	APINames       []string
 	NodeIP         netip.Addr
 	LocalhostPorts bool
 	Network        Network
@@ -145,9 +146,10 @@ type Node struct {
 	Labels                    []string // key=value
 	Taints                    []string // key=value:effect
 	Ports, Mounts             []string // in the syntax of package nodespec
-	Kubelet                   string   // fields that override those of File, as JSON
-	CredentialProviders       string   // CredentialProviderConfig path; defaults to credential-providers.yaml in the data directory
-	CredentialProviderDir     string   // plugin directory; defaults to credential-providers in the data directory
+	PrivateHostPaths          bool
+	Kubelet                   string // fields that override those of File, as JSON
+	CredentialProviders       string // CredentialProviderConfig path; defaults to credential-providers.yaml in the data directory
+	CredentialProviderDir     string // plugin directory; defaults to credential-providers in the data directory
 }
 
 // TokenEnv is the environment variable that may hold the join token. Unlike a flag, it is not

@@ -127,6 +127,9 @@ func networkSettings(s *Settings) []Setting {
 		Name: "api-address", value: one(&s.APIAddress, address), For: servers,
 		Help: "with --isolated, address of the host at which the API server listens besides 127.0.0.1",
 	}, {
+		Name: "api-names", value: list(&s.APINames, certificateName), For: servers,
+		Help: "with --isolated, further DNS names and IP addresses for the API server's certificate",
+	}, {
 		Name: "publish", value: list(&s.Node.Ports, portMapping),
 		Help: "ports of the host that lead to the node, as [ADDRESS:]HOSTPORT:NODEPORT[/udp]; the default address is 127.0.0.1",
 	}, {
@@ -160,6 +163,10 @@ func nodeSettings(s *Settings) []Setting {
 	}, {
 		Name: "mount", value: list(&s.Node.Mounts, mount),
 		Help: "files of the host that hostPath and local volumes find at another path, as HOSTPATH:NODEPATH[:ro]",
+	}, {
+		Name: "private-host-paths", value: one(&s.Node.PrivateHostPaths, boolean), Traits: Portable | Inherited,
+		Change: Change{Note: "existing files are not moved"},
+		Help:   "keep hostPath and local volumes outside --mount in the node's data directory, and make the host's system files read-only to them",
 	}, {
 		Name: "node-name", value: one(&s.Node.Name, text), Storage: Recorded,
 		Change: fixed("cannot rename node %s to %s: pods are bound to the node by name"),

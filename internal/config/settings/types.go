@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"regexp"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/distribution/reference"
+
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/config/nodespec"
@@ -70,6 +73,12 @@ var (
 	objectName = text.checked(func(name string) error {
 		if name != "" && nodespec.CheckName(name) != nil {
 			return errors.New("use at most 63 lowercase letters, digits, and inner hyphens and dots")
+		}
+		return nil
+	})
+	certificateName = text.checked(func(name string) error {
+		if net.ParseIP(name) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimPrefix(name, "*.")))) > 0 {
+			return fmt.Errorf("%.80q is neither a DNS name nor an IP address", name)
 		}
 		return nil
 	})

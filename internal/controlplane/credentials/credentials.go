@@ -55,8 +55,8 @@ type Issued struct {
 }
 
 // Issue loads the keys in dir and issues the control plane's certificates. If the exists argument is false, the cluster
-// is new and Issue generates the keys first.
-func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
+// is new and Issue generates the keys first. The API server's certificate is also valid for the given names and addresses.
+func Issue(dir string, c config.Cluster, exists bool, names ...string) (*Set, error) {
 	keyring, err := pki.OpenKeyring(dir, exists)
 	if errors.Is(err, pki.ErrLost) {
 		return nil, advice.Errorf("%w\nNo client can authenticate without it. %s restores the keys from the latest snapshot and keeps the cluster state",
@@ -72,6 +72,13 @@ func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	}
 	for _, a := range c.NodeAddrs() {
 		creds.addrs = append(creds.addrs, a.AsSlice())
+	}
+	for _, name := range names {
+		if ip := net.ParseIP(name); ip != nil {
+			creds.addrs = append(creds.addrs, ip)
+		} else {
+			creds.names = append(creds.names, name)
+		}
 	}
 	return creds, creds.issue(keyring)
 }

@@ -8,6 +8,7 @@ import (
 	"k8s.io/kubectl/pkg/util/fieldpath"
 	resourcehelper "k8s.io/kubectl/pkg/util/resource"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
@@ -26,8 +27,9 @@ type Node struct {
 	SwapBytes     int64 // swap capacity
 	Limits        LimitPolicy
 
-	LogDir     string // parent of the pods' log directories
-	SeccompDir string // directory of Localhost seccomp profiles
+	LogDir     string          // parent of the pods' log directories
+	SeccompDir string          // directory of Localhost seccomp profiles
+	Mounts     nodespec.Mounts // may provide such profiles at the kubelet's path
 	// Thermal lists the CPUs' thermal_throttle paths in sysfs. They are hidden from containers because they can
 	// serve as a side channel between containers.
 	Thermal []string

@@ -204,7 +204,7 @@ func seccompProfile(sc *v1.SecurityContext, node Node) (*runtimeapi.SecurityProf
 		}
 		return &runtimeapi.SecurityProfile{
 			ProfileType:  runtimeapi.SecurityProfile_Localhost,
-			LocalhostRef: filepath.Join(node.SeccompDir, *p.LocalhostProfile),
+			LocalhostRef: node.seccompFile(*p.LocalhostProfile),
 		}, nil
 	}
 	if p == nil && node.Limits.NoSeccompDefault {
@@ -251,4 +251,12 @@ func clone(m map[string]string) map[string]string {
 		return out
 	}
 	return map[string]string{}
+}
+
+// seccompFile returns the host's path of a Localhost profile.
+func (n Node) seccompFile(profile string) string {
+	if m, mounted := n.Mounts.Resolve(filepath.Join("/var/lib/kubelet/seccomp", profile)); mounted {
+		return m.Host
+	}
+	return filepath.Join(n.SeccompDir, profile)
 }

@@ -6,14 +6,15 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kube/dockerconfig"
 )
 
 // WithFiles returns providers that also use the node's Docker configuration: the first config.json in dirs or, if there
 // is none, the first .dockercfg. The file is reread for every pull. As in the kubelet, Docker credential helpers are not
 // run. The receiver may be nil.
-func (p *Providers) WithFiles(log *slog.Logger, dirs ...string) *Providers {
-	out := &Providers{log: log, dirs: dirs}
+func (p *Providers) WithFiles(log *slog.Logger, mounts nodespec.Mounts, dirs ...string) *Providers {
+	out := &Providers{log: log, mounts: mounts, dirs: dirs}
 	if p != nil {
 		out.all = p.all
 	}
@@ -23,7 +24,8 @@ func (p *Providers) WithFiles(log *slog.Logger, dirs ...string) *Providers {
 func (p *Providers) fromFiles() []Credential {
 	for _, name := range []string{"config.json", ".dockercfg"} {
 		for _, dir := range p.dirs {
-			path := filepath.Join(dir, name)
+			m, _ := p.mounts.Resolve(filepath.Join(dir, name))
+			path := m.Host
 			file, err := dockerconfig.Read(path)
 			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a rootless node cannot read root's files
 				continue

@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
 func TestTheNodesDockerConfigIsReadForEveryPull(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
-	p := (*Providers)(nil).WithFiles(slog.New(slog.DiscardHandler), first, second)
+	p := (*Providers)(nil).WithFiles(slog.New(slog.DiscardHandler), nodespec.Mounts{{Host: second, Node: "/mounted"}}, first, "/mounted")
 	for _, step := range []struct{ dir, name, content, user string }{
 		{first, ".dockercfg", `{"r.example": {"username": "legacy", "password": "p"}}`, "legacy"},
 		{second, "config.json", `{"auths": {"r.example": {"auth": "dHdvOnA"}, "helped.example": {}}}`, "two"},

@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	kubelet "k8s.io/kubelet/config/v1"
 	credentialprovider "k8s.io/kubelet/pkg/apis/credentialprovider/v1"
+
+	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
 // timeout limits each plugin invocation. The value matches the kubelet's.
@@ -26,9 +28,10 @@ const timeout = time.Minute
 
 // Providers are the plugins of a CredentialProviderConfig. They are safe for concurrent use.
 type Providers struct {
-	all  []provider
-	dirs []string // directories to search for Docker config files
-	log  *slog.Logger
+	all    []provider
+	dirs   []string        // directories to search for Docker config files
+	mounts nodespec.Mounts // apply to the files in dirs
+	log    *slog.Logger
 
 	pod      *v1.Pod // the pod that needs the credentials; set by ForPod
 	accounts ServiceAccounts

@@ -38,8 +38,13 @@ func (k *Kubelet) makeVolumes() (err error) {
 	if err != nil {
 		return err
 	}
+	var privateRoot string
+	if k.cfg.Settings.PrivateHostPaths {
+		privateRoot = k.cfg.Layout.HostPaths()
+	}
 	k.Volumes, err = volume.New(volume.Config{
-		Root: k.cfg.Layout.Pods(), Storage: k.cfg.Layout.Storage(), Mounts: k.cfg.Settings.Mounts, Client: k.cfg.Kube.Client, Allocatable: k.Registrar.Allocatable,
+		Root: k.cfg.Layout.Pods(), Storage: k.cfg.Layout.Storage(), Client: k.cfg.Kube.Client, Allocatable: k.Registrar.Allocatable,
+		Mounts: k.cfg.Settings.Mounts, PrivateRoot: privateRoot,
 		RecursiveReadOnly: k.Registrar.RecursiveReadOnly, CSI: k.csi, Events: k.recorder, Node: k.Registrar.Node, Log: k.cfg.Log,
 		Claims: &expansion.Claims{Node: k.cfg.Cluster.Node, Client: k.cfg.Kube.Client, Events: k.recorder}, ClaimWatcher: k.cfg.Kube.Services,
 	})
@@ -79,6 +84,7 @@ func (k *Kubelet) makeAgent() (err error) {
 		HostIPs:        func() []string { return addrs },
 		DataDir:        k.cfg.Layout.Data,
 		SeccompDir:     k.cfg.SeccompDir,
+		Mounts:         k.cfg.Settings.Mounts,
 		ResolvConf:     k.cfg.Settings.ResolvConf,
 		ClusterDomain:  k.cfg.Settings.ClusterDomain,
 		ClusterDNS:     k.clusterDNS(),

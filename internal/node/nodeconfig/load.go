@@ -36,9 +36,10 @@ func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (exec
 			return nil, err
 		}
 	}
+	mounts, err := nodespec.ParseMounts(c.Mounts)
 	// Unlike the kubelet, do not read $HOME/.docker. Otherwise every pod would get the registry credentials of the
 	// user who ran `proa up`.
-	return plugins.WithFiles(log, l.Data, "/etc/proa", "/var/lib/kubelet"), nil
+	return plugins.WithFiles(log, mounts, l.Data, "/etc/proa", "/var/lib/kubelet"), err
 }
 
 // Load reads the kubelet configuration file and applies the flags on top. Without an explicit path, it uses the file
@@ -74,6 +75,7 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 	if s.Mounts, err = nodespec.ParseMounts(c.Mounts); err != nil {
 		return nil, err
 	}
+	s.PrivateHostPaths = c.PrivateHostPaths
 	s.Register.Labels, err = parseLabels(c.Labels)
 	return s, err
 }

@@ -46,6 +46,8 @@ type Settings struct {
 	Limits   container.LimitPolicy
 	Mounts   nodespec.Mounts
 
+	PrivateHostPaths bool // volumes outside Mounts are kept in the data directory
+
 	Port          int32 // port of the node's HTTPS server; 0 = 10250, or a free port if that is in use
 	PodPIDs       int64 // limit of processes and threads in a pod; 0 = no limit
 	IDsPerPod     int64 // number of UIDs and GIDs per pod user namespace; 0 selects the default

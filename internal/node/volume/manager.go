@@ -51,6 +51,8 @@ type Config struct {
 	Storage string
 	// Mounts redirects the paths of hostPath and local volumes.
 	Mounts nodespec.Mounts
+	// PrivateRoot is the directory that stands for / in the paths of those volumes outside Mounts. If empty, they are the host's.
+	PrivateRoot string
 	// Client reads the API objects that volumes reference.
 	Client kubernetes.Interface
 	// ClaimWatcher may watch claims and PersistentVolumes, which a node may only get. If nil, Client is used.
@@ -114,7 +116,7 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Root == "" || cfg.Client == nil {
 		return nil, errors.New("volume manager: Root and Client are needed")
 	}
-	if err := beneath.MakePrivate(cfg.Root); err != nil {
+	if err := errors.Join(beneath.MakePrivate(cfg.Root), makePrivateRoot(cfg.PrivateRoot)); err != nil {
 		return nil, fmt.Errorf("volume manager: %w", err)
 	}
 	// Resolve symlinks, because teardown relies on the mount table, which contains only resolved paths.

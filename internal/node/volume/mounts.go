@@ -59,6 +59,9 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	if err != nil {
 		return nil, err
 	}
+	if v.protected && propagation == runtimeapi.MountPropagation_PROPAGATION_PRIVATE && m.cfg.RecursiveReadOnly != nil {
+		recursive = m.cfg.RecursiveReadOnly(handler)
+	}
 	out := &runtimeapi.Mount{
 		ContainerPath:     want.MountPath,
 		Readonly:          want.ReadOnly || v.readOnly,

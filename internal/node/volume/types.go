@@ -41,6 +41,8 @@ type podVolume struct {
 	// persistent is the PersistentVolume bound to the pod's claim, or nil for an inline volume.
 	persistent *v1.PersistentVolume
 	readOnly   bool
+	// protected is true if the node makes the volume read-only, and if possible the mounts below it.
+	protected bool
 	// shared is true if another pod on this node was using the PersistentVolume when it was set up for this pod.
 	shared bool
 	// ready is true if setUp has succeeded since the agent started.
@@ -130,7 +132,7 @@ func (m *Manager) newPodVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume)
 		return nil, err
 	}
 	if v.persistent == nil || localpath.Directory(v.persistent, m.cfg.Storage) == "" {
-		v.redirect(m.cfg.Mounts)
+		v.redirect(&m.cfg)
 	}
 	v.dir = filepath.Join(m.podDir(pod.UID), volumesDir, v.kind.plugin(), v.name)
 	return v, nil
