@@ -32,7 +32,8 @@ const apiServices = "apiservices.apiregistration.k8s.io"
 func (s *Server) newAggregator(registrations cache.SharedIndexInformer) *aggregation.Aggregator {
 	return aggregation.New(aggregation.Config{
 		APIServices: registrations, SetStatus: s.setAPIServiceStatus, Cluster: aggregatedServices{s},
-		Resolve: s.services().ResolveEndpoint, ClientCert: s.config.Proxy.Cert, ClientKey: s.config.Proxy.Key,
+		EndpointSlices: s.informer(discoveryv1.SchemeGroupVersion.WithResource("endpointslices")),
+		Resolve:        s.services().ResolveEndpoint, ClientCert: s.config.Proxy.Cert, ClientKey: s.config.Proxy.Key,
 		Discovery: &aggregatedDiscovery{s: s, published: map[schema.GroupVersion]publishedVersion{}}, Log: s.log,
 	})
 }

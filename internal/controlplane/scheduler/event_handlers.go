@@ -11,6 +11,12 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
+type eventHandler struct {
+	informer cache.SharedIndexInformer
+	changed  func(old, now any)
+	deleted  func(any)
+}
+
 // addEventHandlers registers handlers that send each change to Run's goroutine. The returned stop function
 // removes the handlers.
 func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache.ResourceEventHandlerRegistration, stop func(), err error) {
@@ -21,17 +27,13 @@ func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache
 		}
 	}
 	send := func(o any, apply func()) { s.send(ctx, cache.MetaObjectToName(o.(metav1.Object)).String(), apply) }
-	for _, h := range []struct {
-		informer cache.SharedIndexInformer
-		changed  func(old, now any)
-		deleted  func(any)
-	}{
+	for _, h := range append([]eventHandler{
 		{informer.Pods(s.config.Informers).Informer(), s.podChanged, s.podDeleted},
 		{informer.Nodes(s.config.Informers).Informer(), s.nodeChanged, s.nodeDeleted},
 		{informer.Namespaces(s.config.Informers).Informer(), s.namespaceChanged, s.namespaceDeleted},
 		{informer.Services(s.config.Informers).Informer(), s.serviceChanged, func(any) { s.cluster.DropClasses() }},
 		{informer.ReplicationControllers(s.config.Informers).Informer(), s.replicationControllerChanged, func(any) {}},
-	} {
+	}, s.admissionHandlers()...) {
 		r, err := h.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc:    func(o any) { send(o, func() { h.changed(nil, o) }) },
 			UpdateFunc: func(old, o any) { send(o, func() { h.changed(old, o) }) },

@@ -148,3 +148,20 @@ func TestAttemptsAreCountedFromTheFirst(t *testing.T) {
 		t.Errorf("%d attempts since %v, want 2 since %v", count, first, start)
 	}
 }
+
+func TestChangeEndsOnlyTheBackoffsThatMentionIt(t *testing.T) {
+	q := NewQueue()
+	for _, cause := range []string{"timeout", "webhook"} {
+		pod := makePod(cause, "1")
+		q.Set(pod, true)
+		q.Pop(start)
+		q.AddFailed(pod.UID, start)
+		pod = pod.DeepCopy()
+		pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled, Message: "a " + cause + " failed"}}
+		q.Set(pod, false)
+	}
+	expectPop(t, q, start, "")
+	q.RetryFailed("webhook", start)
+	expectPop(t, q, start, "webhook")
+	expectPop(t, q, start, "")
+}

@@ -89,6 +89,7 @@ func New(config Config) (*Scheduler, error) {
 	informer.Pods(config.Informers).Informer()
 	informer.Nodes(config.Informers).Informer()
 	informer.Namespaces(config.Informers).Informer()
+	s.admissionHandlers() // requests their informers
 	return s, nil
 }
 

@@ -23,6 +23,8 @@ type Config struct {
 	// SetStatus calls the change function to update the named APIService's status. A missing APIService is ignored.
 	SetStatus func(ctx context.Context, name string, change func(*registrationv1.APIServiceStatus) bool) error
 	Cluster   Cluster
+	// EndpointSlices is an informer that the caller runs.
+	EndpointSlices cache.SharedIndexInformer
 	// Resolve returns the URL of a ready endpoint of a Service.
 	Resolve func(namespace, name string, port int32) (*url.URL, error)
 	// ClientCert and ClientKey (PEM) are the front proxy credentials. Extension API servers trust the user headers of
@@ -74,6 +76,24 @@ func (a *Aggregator) SetClientCert(cert, key []byte) {
 	}
 }
 
+// endpointsChanged probes the extension API servers behind an EndpointSlice's Service again.
+func (a *Aggregator) endpointsChanged(o any) {
+	slice, ok := o.(*discoveryv1.EndpointSlice)
+	if !ok {
+		return // the next periodic probe covers a missed deletion
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, k := range a.monitors {
+		if ref := k.latest.Spec.Service; ref.Namespace == slice.Namespace && ref.Name == slice.Labels[discoveryv1.LabelServiceName] {
+			select {
+			case k.recheck <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
 func (a *Aggregator) clientCert() (cert, key []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -121,6 +141,11 @@ func (a *Aggregator) Run(ctx context.Context) {
 			a.serviceDeleted(o.(*registrationv1.APIService).Name)
 		},
 	})
+	if err == nil {
+		_, err = a.config.EndpointSlices.AddEventHandler(cache.ResourceEventHandlerFuncs{
+			AddFunc: a.endpointsChanged, UpdateFunc: func(_, o any) { a.endpointsChanged(o) }, DeleteFunc: a.endpointsChanged,
+		})
+	}
 	if err != nil {
 		a.config.Log.Error("Failed to watch APIServices", "err", err)
 		return
@@ -147,7 +172,7 @@ func (a *Aggregator) serviceChanged(ctx context.Context, s *registrationv1.APISe
 	ctx, cancel := context.WithCancel(ctx)
 	k := &monitor{
 		aggregator: a, name: s.Name, gv: schema.GroupVersion{Group: s.Spec.Group, Version: s.Spec.Version},
-		cancel: cancel, updates: make(chan *registrationv1.APIService, 1),
+		cancel: cancel, updates: make(chan *registrationv1.APIService, 1), recheck: make(chan struct{}, 1),
 	}
 	k.update(s)
 	a.monitors[s.Name] = k

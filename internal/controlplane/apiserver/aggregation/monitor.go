@@ -33,6 +33,7 @@ type monitor struct {
 	gv         schema.GroupVersion
 	cancel     context.CancelFunc
 	updates    chan *registrationv1.APIService // holds the newest unprocessed APIService
+	recheck    chan struct{}                   // signals a change of the Service's endpoints
 	latest     *registrationv1.APIService      // the most recently received version of the APIService
 
 	service   *registrationv1.APIService
@@ -63,6 +64,7 @@ func (k *monitor) run(ctx context.Context) {
 			return
 		case s := <-k.updates:
 			k.configure(s)
+		case <-k.recheck:
 		case <-time.After(wait):
 		}
 	}
