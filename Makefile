@@ -28,7 +28,7 @@ DATA_DIR  ?= /var/lib/proa
 LINTER    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 # The e2e tests that `make torture` runs instead of `make test`.
-SLOW_E2E  := ^Test(KindSettingsAndLifecycle|KindFallsBackToRootless|ServersCutOffAndPaused|KeyRotationWithFailures|KeyRotationWhileAServerIsDown|RecoverFromQuorumLoss|TwoServersOnAnExternalEtcd)$$
+SLOW_E2E  := ^Test(KindSettingsAndLifecycle|KindFallsBackToRootless|KindWithOnlyIPv6|ServersCutOffAndPaused|KeyRotationWithFailures|KeyRotationWhileAServerIsDown|RecoverFromQuorumLoss|TwoServersOnAnExternalEtcd)$$
 # pipefail: a test run piped into a file must fail when the tests do.
 SHELL     := /bin/bash -o pipefail
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kind/translate"
 )
 
@@ -54,6 +57,9 @@ func (h Host) create(ctx context.Context, r creation) error {
 		h.log(" • %s", line)
 	}
 	c := &cluster{host: h, mode: mode, kindName: wanted.Name, Name: translate.ProaName(wanted.Name)}
+	if err := c.createMountSources(ctx, wanted); err != nil {
+		return err
+	}
 	own, err := c.up(ctx, wanted, r.verbosity > 0)
 	if err != nil {
 		if !*r.retain {
@@ -81,6 +87,27 @@ func (h Host) checkFree(ctx context.Context, name string) error {
 		return fmt.Errorf("%w %s: choose another name", errForeign, translate.ProaName(name))
 	case !errors.Is(err, errUnknown):
 		return err
+	}
+	return nil
+}
+
+// createMountSources creates the missing hostPaths of extraMounts as directories, as Docker does.
+func (c *cluster) createMountSources(ctx context.Context, wanted translate.Cluster) error {
+	for _, n := range wanted.Nodes {
+		mounts, _ := nodespec.ParseMounts(n.Mounts) // `proa up` reports invalid ones
+		for _, m := range mounts {
+			if _, err := os.Lstat(m.Host); !errors.Is(err, fs.ErrNotExist) {
+				continue
+			}
+			err := os.MkdirAll(m.Host, 0o755)
+			if errors.Is(err, fs.ErrPermission) && c.mode == Sudo {
+				_, err = output(exec.CommandContext(ctx, "sudo", "-n", "mkdir", "-p", "--", m.Host))
+			}
+			if err != nil {
+				return fmt.Errorf("extraMounts: %w", err)
+			}
+			c.host.log(" • Created the directory %s for extraMounts", m.Host)
+		}
 	}
 	return nil
 }

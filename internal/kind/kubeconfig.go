@@ -87,9 +87,7 @@ func (c *cluster) renamed(text []byte) (*clientcmdapi.Config, error) {
 	}
 	current := issued.Contexts[issued.CurrentContext]
 	server := issued.Clusters[current.Cluster]
-	if strings.HasPrefix(server.Server, "https://127.0.0.1:") {
-		server.TLSServerName = "" // some clients lack the field
-	}
+	server.TLSServerName = "" // the certificate has all these addresses, and some clients lack the field
 	mark, err := json.Marshal(map[string]string{"data-dir": c.DataDir})
 	if server.Extensions[extension] == nil {
 		server.Extensions = map[string]runtime.Object{extension: &runtime.Unknown{Raw: mark, ContentType: runtime.ContentTypeJSON}}

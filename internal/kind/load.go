@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -55,6 +56,10 @@ func (h Host) newLoad(cmd *cobra.Command, noOperands string, load func(*cluster,
 
 // loadImage reads the image in this process, because sudo would drop the caller's PATH and Docker settings.
 func (c *cluster) loadImage(ctx context.Context, name string) error {
+	tag, _, byDigest := strings.Cut(name, "@")
+	if byDigest && !strings.Contains(path.Base(tag), ":") { // it must not replace :latest
+		return fmt.Errorf("image: %q has no tag, and a saved image loses its digest: tag it, and use the tag in your pods", name)
+	}
 	engines := []engine.Engine{{Binary: "docker"}, {Binary: "podman"}}
 	if os.Getenv(providerEnv) == "podman" {
 		slices.Reverse(engines)
@@ -68,12 +73,11 @@ func (c *cluster) loadImage(ctx context.Context, name string) error {
 		return err
 	}
 	defer archive.Close()
-	tag, _, _ := strings.Cut(name, "@")
 	return c.importImages(ctx, archive, "--name="+tag)
 }
 
-func (c *cluster) loadArchive(ctx context.Context, path string) error {
-	archive, err := os.Open(path)
+func (c *cluster) loadArchive(ctx context.Context, file string) error {
+	archive, err := os.Open(file)
 	if err != nil {
 		return err
 	}

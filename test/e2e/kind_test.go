@@ -41,6 +41,38 @@ nodes: [{extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings
 	l.expect(`^standard \(default\)[^\n]*$`, "kubectl get storageclasses --no-headers")
 	l.expect(`Seccomp:\s0.*10.96.0.10`, "kubectl exec ds/site -- cat /proc/1/status /etc/resolv.conf")
 	l.serves("one", "$(kubectl get node kind-worker -o jsonpath={.status.addresses[0].address})")
+
+	l.write("writer.yaml", `
+apiVersion: v1
+kind: Pod
+metadata: {name: writer}
+spec:
+  restartPolicy: Never
+  volumes: [{name: lib, hostPath: {path: /var/lib, type: Directory}}, {name: root, hostPath: {path: /}}]
+  containers:
+  - name: c
+    image: busybox:1.28
+    command: [sh, -c, 'touch /data/by-pod && ! touch /host/var/lib/by-pod']
+    volumeMounts: [{name: lib, mountPath: /data}, {name: root, mountPath: /host}]
+`)
+	l.must("kubectl apply -f writer.yaml")
+	l.eventually("Completed", "kubectl get pod writer | grep -E 'Completed|Error'")
+	l.must("test ! -e /var/lib/by-pod; test -e /var/lib/proa.d/kind-kind/nodes/kind-worker/node/host-paths/var/lib/by-pod")
+}
+
+func TestKindWithOnlyIPv6(t *testing.T) {
+	l := newLaptop(t)
+	l.write("kind.yaml", kindHeader+`
+networking: {ipFamily: ipv6}
+nodes:
+- {extraMounts: [{hostPath: one, containerPath: /site}], extraPortMappings: [{hostPort: 80, containerPort: 80}]}
+- {role: worker, extraMounts: [{hostPath: one, containerPath: /site}]}
+`)
+	l.must("kind create cluster --config kind.yaml; kind load image-archive busybox.tar")
+	l.serveSite()
+	l.serves("one", "'[::1]'")
+	l.must("kubectl rollout status ds/site --timeout 2m")
+	l.eventually("^one\none\none$", "for ip in $(kubectl get pods,services -o 'jsonpath={..podIP} {.items[-1].spec.clusterIP}'); do kubectl exec ds/site -- timeout 5 wget -qO- http://[$ip]; done")
 }
 
 func TestKindSettingsAndLifecycle(t *testing.T) {
@@ -50,7 +82,7 @@ func TestKindSettingsAndLifecycle(t *testing.T) {
 featureGates: {SidecarContainers: true, InPlacePodVerticalScaling: true, ImageVolume: true, PodLevelResources: true}
 networking: {ipFamily: dual, apiServerAddress: `+l.host.Addr.String()+`, apiServerPort: 7443}
 nodes:
-- extraMounts: [{hostPath: one, containerPath: /site}]
+- extraMounts: [{hostPath: one, containerPath: /site}, {hostPath: new, containerPath: /new}]
 - {role: worker, extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings: [{hostPort: 80, containerPort: 80}]}
 kubeadmConfigPatches:
 - "{kind: KubeletConfiguration, failSwapOn: false, syncFrequency: 5s, memorySwap: {swapBehavior: LimitedSwap}}"
@@ -58,6 +90,7 @@ kubeadmConfigPatches:
 - |
   kind: ClusterConfiguration
   apiServer:
+    certSANs: [api.test]
     extraArgs: {audit-policy-file: /site/audit.yaml, audit-log-path: /site/audit.log, enable-admission-plugins: DenyServiceExternalIPs}
 `)
 	l.must("kind build node-image v1.35.1 --image own; kind create cluster --image own --config kind.yaml; kind load image-archive busybox.tar")
@@ -66,6 +99,7 @@ kubeadmConfigPatches:
 	l.expect(`Server Version: v1\.35.*`+l.host.Addr.String()+":7443", "kubectl version; kubectl config view")
 	l.expect(`^110 250 10250 10250 .*10.244.*fd00:10:244`, "kubectl get nodes -o 'jsonpath={..capacity.pods} {..kubeletEndpoint.Port} {..podCIDRs}'")
 	l.expect("LimitedSwap", "kind get kubeconfig --internal >internal; kubectl --kubeconfig internal get --raw /api/v1/nodes/kind-worker/proxy/configz")
+	l.must("test -d new; kubectl --tls-server-name api.test version")
 	l.expect("Forbidden", `! kubectl patch service site -p '{"spec": {"externalIPs": ["192.0.2.1"]}}'`)
 	l.eventually("site", `grep '"patch"' one/audit.log`)
 	l.expect("^logs\n", "kind -q export logs logs; ls logs/kind-worker/proa.log logs/namespaces/default/site-*/logs.txt; tar tf logs/*.gz")

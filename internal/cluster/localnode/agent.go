@@ -34,12 +34,17 @@ type agentConfig struct {
 // agentConfig returns the configuration for a local node. The node inherits the server's node settings, except for
 // those that identify a node or give it static pods.
 func (c Config) agentConfig(n control.NodeSpec, l layout.Layout, server string) agentConfig {
+	var own struct { // the node's kubelet settings that the flags below would override
+		MaxPods       int
+		StaticPodPath string
+	}
+	_ = json.Unmarshal([]byte(n.Kubelet), &own) // the node reports invalid ones
 	node := c.Node
-	node.Name, node.Taints, node.MaxPods = n.Name, n.Taints, cmp.Or(n.MaxPods, node.MaxPods)
+	node.Name, node.Taints, node.MaxPods = n.Name, n.Taints, cmp.Or(n.MaxPods, own.MaxPods, node.MaxPods)
 	node.Labels = append([]string{Label + "=true"}, n.Labels...)
 	node.Ports, node.Mounts, node.Kubelet = n.Ports, n.Mounts, cmp.Or(n.Kubelet, node.Kubelet)
 	node.File = config.FileOrDefault(node.File, c.Layout.Kubelet())
-	node.ManifestPath, node.ManifestURL, node.ManifestURLHeaders = filepath.Join(l.Data, "manifests"), "", nil
+	node.ManifestPath, node.ManifestURL, node.ManifestURLHeaders = cmp.Or(own.StaticPodPath, filepath.Join(l.Data, "manifests")), "", nil
 	network := config.NetworkFlags{PodMTU: "auto", Encryption: "auto"}
 	if mtu := c.Cluster.Network.PodMTU; mtu != 0 {
 		network.PodMTU = strconv.Itoa(mtu)

@@ -103,3 +103,12 @@ func TestRunnerReportsFailuresAndRestartsWithBackoff(t *testing.T) {
 		}
 	})
 }
+
+func TestOwnKubeletSettingsOverrideInheritedFlags(t *testing.T) {
+	var server Config
+	server.Node.MaxPods = 5
+	got := server.agentConfig(control.NodeSpec{Kubelet: `{"maxPods": 9, "staticPodPath": "/own"}`}, server.Layout, "").Node
+	if got.MaxPods != 9 || got.ManifestPath != "/own" {
+		t.Errorf("got %+v", got)
+	}
+}

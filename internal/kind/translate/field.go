@@ -2,6 +2,7 @@ package translate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -70,7 +71,15 @@ func (t *translator) flags(f field) (all []field) {
 		return t.entries(f)
 	}
 	for _, item := range t.items(f) {
-		all = append(all, f.child(item.get("name").text(), item.get("value").value))
+		flag := f.child(item.get("name").text(), item.get("value").value)
+		switch i := slices.IndexFunc(all, func(other field) bool { return other.name == flag.name }); {
+		case i >= 0 && flag.name == "service-account-issuer":
+			t.reject(flag.key, "tokens have one issuer: keep only the first")
+		case i >= 0 && (flag.name == "controllers" || strings.HasSuffix(flag.name, "-plugins")): // these accumulate
+			all[i].value = all[i].text() + "," + flag.text()
+		default:
+			all = append(all, flag)
+		}
 	}
 	return all
 }

@@ -24,7 +24,9 @@ var tuning = strings.Fields(`v vmodule logging logging-format log-level log-flus
 	max-requests-inflight max-mutating-requests-inflight watch-cache-sizes default-watch-cache-size delete-collection-workers
 	sync-frequency syncFrequency configMapAndSecretChangeDetectionStrategy namespace-sync-period min-resync-period pvclaimbinder-sync-period
 	leader-elect leader-elect-lease-duration leader-elect-renew-deadline leader-elect-retry-period
-	unsafe-no-fsync quota-backend-bytes snapshot-count heartbeat-interval election-timeout dataDir
+	unsafe-no-fsync quota-backend-bytes snapshot-count heartbeat-interval election-timeout dataDir auto-compaction-mode auto-compaction-retention
+	backend-batch-interval backend-batch-limit housekeeping-interval runtimeRequestTimeout runtime-request-timeout resource-quota-sync-period
+	minSyncPeriod syncPeriod
 	timeoutForControlPlane timeouts ignorePreflightErrors imageRepository cgroupDriver cgroup-driver cgroupRoot conntrack
 	snapshotter discard_unpacked_layers max_concurrent_downloads SystemdCgroup sandbox_image`)
 
@@ -32,7 +34,9 @@ var tuning = strings.Fields(`v vmodule logging logging-format log-level log-flus
 var alwaysSo = map[string][]string{
 	"enable-aggregator-routing": {"true"}, "allow-privileged": {"true"}, "audit-log-format": {"json"}, "audit-log-mode": {"blocking"},
 	"authorization-mode": {"Node,RBAC", "RBAC,Node", "Webhook"}, "authentication-token-webhook": {"true"},
-	"failSwapOn": {"false"}, "fail-swap-on": {"false"}, "failCgroupV1": {"false"},
+	"failSwapOn": {"false"}, "fail-swap-on": {"false"}, "failCgroupV1": {"false"}, "fail-cgroupv1": {"false"},
+	"readOnlyPort": {"0"}, "read-only-port": {"0"}, "cpuManagerPolicy": {"none"}, "topologyManagerPolicy": {"none"}, "enable_cdi": {"true"},
+	"criSocket":                {"unix:///run/containerd/containerd.sock", "unix:///var/run/containerd/containerd.sock"},
 	"service-account-key-file": {"/etc/kubernetes/pki/sa.pub"}, "service-account-signing-key-file": {"/etc/kubernetes/pki/sa.key"},
 }
 
@@ -48,6 +52,9 @@ var alternatives = map[string]string{
 	"authorization":  "remove it, and grant access with RBAC",
 	"bind-address":   useMetricsPorts, "listen-metrics-urls": useMetricsPorts, "metricsBindAddress": useMetricsPorts,
 	"cloud-provider": "remove it: LoadBalancer Services work without one",
+	"api-audiences":  "remove it: the audience is the service-account-issuer, and pods can request others",
+	"patches":        "the components are not pods: set their flags in extraArgs",
+	"rotate-server":  "remove it, and the step that approves requests: the cluster's CA already signs the nodes' certificates",
 	"runtime":        "configure handlers in runtimes.yaml",
 }
 
@@ -58,7 +65,7 @@ func (t *translator) componentFlag(component string, f field) {
 			t.setSwitch(f.key, f.name, name, value)
 		}
 	case slices.Contains(sameFlags[component], f.name):
-		t.Settings[f.name] = f.text()
+		t.Settings[f.name] = strings.TrimSpace(f.text())
 	case component == "apiServer" && slices.Contains(fileFlags, f.name):
 		t.files[f.name] = f
 	case component == "scheduler" && f.name == "config":

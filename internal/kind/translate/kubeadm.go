@@ -12,8 +12,23 @@ import (
 	"github.com/proa-project/proa/internal/config/nodespec"
 )
 
+const kubeadmV3, kubeadmV4 = "kubeadm.k8s.io/v1beta3", "kubeadm.k8s.io/v1beta4"
+
 // patchedVersions are the versions of the documents that kind generates for the Kubernetes versions that proa serves.
-var patchedVersions = []string{"", "kubeadm.k8s.io/v1beta3", "kubeadm.k8s.io/v1beta4", "kubelet.config.k8s.io/v1beta1", "kubeproxy.config.k8s.io/v1alpha1"}
+var patchedVersions = []string{"", kubeadmV3, kubeadmV4, "kubelet.config.k8s.io/v1beta1", "kubeproxy.config.k8s.io/v1alpha1"}
+
+// skippedVersion returns the version of kubeadm's API that kind does not generate for the cluster, or "". kind uses
+// v1beta4 from Kubernetes 1.36. A file that does not mention it was written for a release of kind that applied v1beta3.
+func (t *translator) skippedVersion(c v1alpha4.Cluster) string {
+	minor, _ := t.Settings["kubernetes-version"].(string)
+	switch {
+	case minor != "" && minor < "1.36":
+		return kubeadmV4
+	case strings.Contains(fmt.Sprint(c), path.Base(kubeadmV4)):
+		return kubeadmV3
+	}
+	return ""
+}
 
 // patches applies kubeadm patches to some nodes.
 func (t *translator) patches(prefix string, merge []string, operations []v1alpha4.PatchJSON6902, nodes []*node) {
@@ -67,7 +82,7 @@ func (t *translator) patch(f field, version, kind string, nodes []*node) {
 		"ClusterConfiguration": t.clusterField, "KubeletConfiguration": t.kubeletField, "KubeProxyConfiguration": t.proxyField,
 	}[kind]
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return (n == t.nodes[0]) == (kind == "JoinConfiguration") })
-	if apply == nil || len(nodes) == 0 || !slices.Contains(patchedVersions, version) {
+	if apply == nil || len(nodes) == 0 || !slices.Contains(patchedVersions, version) || version != "" && version == t.skipped {
 		t.note("%s has no effect, as in kind: its nodes do not use %.80q", f.key, strings.TrimSpace(version+" "+kind))
 		return
 	}
@@ -115,6 +130,9 @@ func (t *translator) networkField(f field) {
 		t.subnet(f.key, "service-cidr", f.text(), v1alpha4.DualStackFamily)
 	case "dnsDomain":
 		t.kubelet["clusterDomain"] = f.text()
+		if f.value = "kubernetes.default.svc." + f.text(); !t.options.InContainer {
+			t.certify(f)
+		}
 	default:
 		t.other(f)
 	}
@@ -132,19 +150,33 @@ func (t *translator) componentField(component string, f field) {
 		}
 	case "certSANs":
 		for _, name := range t.items(f) {
-			if !slices.Contains(certifiedNames, name.text()) && name.text() != t.nodes[0].Name {
-				t.reject(name.key, "the certificate has fixed names: use `proa kubeconfig --server %.200s`, which verifies one of those", name.text())
-			}
+			t.certify(name)
 		}
 	default:
 		t.other(f)
 	}
 }
 
+// certify adds a name or an address to the API server's certificate.
+func (t *translator) certify(name field) {
+	switch names, _ := t.Settings["api-names"].([]string); {
+	case slices.Contains(certifiedNames, name.text()) || name.text() == t.nodes[0].Name:
+	case t.options.InContainer:
+		t.reject(name.key, "in a container, the certificate has fixed names: remove the key, and set tls-server-name to localhost in your kubeconfig")
+	default:
+		t.Settings["api-names"] = append(names, name.text())
+	}
+}
+
 func (t *translator) proxyField(_ *node, f field) {
-	if f.name == "mode" {
+	switch f.name {
+	case "mode":
 		t.proxyMode(f.key, f.text())
-	} else {
+	case "iptables", "nftables":
+		for _, entry := range t.entries(f) {
+			t.other(entry)
+		}
+	default:
 		t.other(f)
 	}
 }

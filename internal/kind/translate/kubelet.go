@@ -70,6 +70,8 @@ func (t *translator) kubeletFlag(n *node, f field) {
 		n.Kubelet[flag.field] = flag.parse(f)
 	case f.name == "node-labels":
 		maps.Copy(n.Labels, f.pairs("="))
+	case f.name == "register-with-taints" && n != t.nodes[0]:
+		n.Taints = f.words() // kubeadm passes a worker's other taints in the same flag
 	case f.name == "register-with-taints":
 		n.Taints = append(n.Taints, f.words()...)
 	default:
@@ -83,6 +85,10 @@ func (t *translator) kubeletField(_ *node, f field) {
 	case t.harmless(f):
 	case f.value == nil:
 		delete(t.kubelet, f.name)
+	case f.name == "serverTLSBootstrap":
+		if f.text() != "false" {
+			t.reject(f.key, "not supported: %s", alternatives["rotate-server"])
+		}
 	case f.name == "featureGates":
 		for _, gate := range t.entries(f) {
 			t.setSwitch(f.key, "feature-gates", gate.name, gate.text())

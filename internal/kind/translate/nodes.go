@@ -93,16 +93,22 @@ func (t *translator) version() {
 	}
 }
 
+const installCA = "install the CA on the host, or mount it elsewhere and set the registry's tls.ca_file in containerdConfigPatches"
+
+// stateDirs are mounted to put a node's state on a faster or larger disk.
+var stateDirs = []string{"/var/lib/etcd", "/var/lib/containerd", "/var/lib/kubelet"}
+
 // unreadPaths are paths at which a mount configures kind's node itself, each with its replacement.
 var unreadPaths = map[string]string{
-	"/var/lib/kubelet/config.json": "use imagePullSecrets, or `proa image login`",
-	"/var/lib/kubelet/seccomp":     "copy the profiles to seccomp/ in the data directory that `proa list` shows",
-	"/etc/containerd/config.toml":  "set mirrors in containerdConfigPatches",
-	"/etc/cni":                     "use the built-in network, or `proa up --cni-conf-dir`",
-	"/etc/kubernetes/manifests":    "mount the manifests elsewhere, and set staticPodPath in a KubeletConfiguration patch",
-	"/etc/kubernetes/pki/ca.crt":   "use the CA that proa generates",
-	"/etc/ssl/certs":               "install the CA on the host, or set the registry's tls.ca_file in containerdConfigPatches",
-	"/var/local-path-provisioner":  "mount the directory elsewhere, and create a PersistentVolume with that hostPath",
+	"/etc/hosts":                       "edit the host's file, or add a hosts block to the ConfigMap kube-system/coredns",
+	"/usr/local/share/ca-certificates": installCA,
+	"/var/lib/kubelet/pods":            "remove it",
+	"/etc/containerd/config.toml":      "set mirrors in containerdConfigPatches",
+	"/etc/cni":                         "use the built-in network, or `proa up --cni-conf-dir`",
+	"/etc/kubernetes/manifests":        "mount the manifests elsewhere, and set staticPodPath in a KubeletConfiguration patch",
+	"/etc/kubernetes/pki/ca.crt":       "use the CA that proa generates",
+	"/etc/ssl/certs":                   installCA,
+	"/var/local-path-provisioner":      "mount the directory elsewhere, and create a PersistentVolume with that hostPath",
 }
 
 func (t *translator) addMounts(n *node) {
@@ -115,6 +121,10 @@ func (t *translator) addMounts(n *node) {
 		mount := nodespec.Mount{Host: m.HostPath, Node: path.Clean(m.ContainerPath), ReadOnly: m.Readonly}
 		if !filepath.IsAbs(mount.Host) && !path.IsAbs(mount.Host) {
 			mount.Host = filepath.Join(t.options.Dir, mount.Host)
+		}
+		if slices.Contains(stateDirs, mount.Node) {
+			t.note("%s is ignored: proa keeps the contents of %s in its data directory", key, mount.Node)
+			continue
 		}
 		for unread, alternative := range unreadPaths {
 			if strings.HasPrefix(mount.Node+"/", unread+"/") {
@@ -169,15 +179,26 @@ func (t *translator) finishNodes() {
 		result := n.Node
 		result.Kubelet = maps.Clone(t.kubelet)
 		maps.Copy(result.Kubelet, n.Kubelet)
-		for _, name := range []string{"resolvConf", "staticPodPath"} {
-			if file, _ := result.Kubelet[name].(string); file != "" {
-				m, _ := n.mounts.Resolve(file)
-				result.Kubelet[name] = m.Host
-			}
-		}
-		if i > 0 && reflect.DeepEqual(result.Kubelet, t.Nodes[0].Kubelet) {
+		n.resolveKubeletFiles(result.Kubelet)
+		if i > 0 && result.Kubelet["staticPodPath"] == nil && reflect.DeepEqual(result.Kubelet, t.Nodes[0].Kubelet) {
 			result.Kubelet = nil // inherited
 		}
 		t.Nodes = append(t.Nodes, result)
+	}
+}
+
+// resolveKubeletFiles follows the paths in a node's KubeletConfiguration to the host.
+func (n *node) resolveKubeletFiles(fields map[string]any) {
+	file, set := fields["resolvConf"].(string)
+	if !set {
+		file = "/etc/resolv.conf"
+	}
+	if m, mounted := n.mounts.Resolve(file); mounted {
+		fields["resolvConf"] = m.Host
+	}
+	file, _ = fields["staticPodPath"].(string)
+	delete(fields, "staticPodPath") // the host's own manifests must not run
+	if m, mounted := n.mounts.Resolve(file); mounted {
+		fields["staticPodPath"] = m.Host
 	}
 }

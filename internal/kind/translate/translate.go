@@ -61,6 +61,7 @@ type translator struct {
 	switches map[string]map[string]string // the entries of feature-gates and runtime-config
 	volumes  nodespec.Mounts              // the extraVolumes of the control plane's components
 	files    map[string]field             // settings whose values are paths in those components
+	skipped  string                       // the version of kubeadm's API whose patches have no effect
 	tuning   []string
 	problems []string
 }
@@ -73,6 +74,7 @@ func Translate(c v1alpha4.Cluster, o Options) (Cluster, error) {
 		return Cluster{}, err
 	}
 	t.version()
+	t.skipped = t.skippedVersion(c)
 	t.networking(c.Networking)
 	for gate, on := range sorted(c.FeatureGates) {
 		t.setSwitch("featureGates", "feature-gates", gate, strconv.FormatBool(on))
@@ -99,7 +101,7 @@ func Translate(c v1alpha4.Cluster, o Options) (Cluster, error) {
 // defaultSettings returns the settings in which a kind cluster differs from proa's defaults.
 func defaultSettings() map[string]any {
 	return map[string]any{
-		"service": false, "snapshot-interval": "0s", "localhost-ports": false,
+		"service": false, "snapshot-interval": "0s", "localhost-ports": false, "private-host-paths": true,
 		"storage-class": "standard", "service-account-issuer": "https://kubernetes.default.svc.cluster.local",
 	}
 }

@@ -57,13 +57,16 @@ func registryPatch(table, body string) string {
 }
 
 const (
+	bothVersions = `kubeadmConfigPatches:
+- "{apiVersion: kubeadm.k8s.io/v1beta3, kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: {register-with-taints: 'v3:NoSchedule'}}}"
+- "{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: b=4}]}}"`
 	worker  = "nodes: [{}, {role: worker}]\n"
 	mounted = "nodes: [{extraMounts: [{hostPath: hack, containerPath: /etc/hack}]}]\n"
 )
 
 // Each feature has a file, and what its settings and notes must contain, or after "!" must lack.
 var features = map[string][]string{
-	"defaults": {"", "name=kind-kind", "node-name=kind-control-plane", "storage-class=standard", "service=false", "isolated=true",
+	"defaults": {"", "name=kind-kind", "node-name=kind-control-plane", "storage-class=standard", "service=false", "isolated=true", "private-host-paths=true",
 		"seccompDefault:false", "service-cidr=10.96.0.0/16", "!taints", "!exclude-from"},
 	"workers": {"name: e2e\nnodes: [{role: worker}, {role: control-plane}, {role: worker}]", "node-name=e2e-control-plane",
 		"nodes=[{},{name:e2e-worker},{name:e2e-worker2}]", "taints=node-role.kubernetes.io/control-plane:NoSchedule"},
@@ -106,6 +109,17 @@ var features = map[string][]string{
 		"audit-policy-file=/src/hack/a", "!audit-log-path", "logs/audit.log"},
 	"JSON patch":              {"kubeadmConfigPatchesJSON6902: [{kind: ClusterConfiguration, patch: '[{op: add, path: /networking/dnsDomain, value: a.b}]'}]", "clusterDomain:a.b"},
 	"a patch that kind skips": {kubeletArgs("Join", "{node-labels: a=b}"), "!a=b", "no effect"},
+	"certificate names":       {patch("Cluster", "apiServer: {certSANs: [localhost, docker, 192.0.2.1]}"), "api-names=docker,192.0.2.1"},
+	"v1beta3 before 1.36":     {"nodes: [{image: 'n:v1.35.0'}]\n" + bothVersions, "taints=v3:NoSchedule\n", "!b=4"},
+	"v1beta4 from 1.36":       {bothVersions, "node-labels=b=4", "!v3:"},
+	"only v1beta3":            {patch("Cluster", "apiVersion: kubeadm.k8s.io/v1beta3, networking: {dnsDomain: a.b}"), "api-names=kubernetes.default.svc.a.b"},
+	"repeated flag":           {args("apiServer", "[{name: enable-admission-plugins, value: A}, {name: enable-admission-plugins, value: B}]"), "plugins=A,B"},
+	"the host's static pods":  {patch("Kubelet", "staticPodPath: /etc/kubernetes/manifests"), "!staticPodPath"},
+	"mounted static pods":     {mounted + patch("Kubelet", "staticPodPath: /etc/hack"), "staticPodPath:/src/hack"},
+	"mounted resolv.conf":     {"nodes: [{extraMounts: [{hostPath: r, containerPath: /etc/resolv.conf}]}]", "resolvConf:/src/r"},
+	"mounted state":           {"nodes: [{extraMounts: [{hostPath: r, containerPath: /var/lib/etcd}]}]", "!mount=", "is ignored"},
+	"CDI":                     {"containerdConfigPatches: ['plugins.cri.enable_cdi = true']", "!cdi"},
+	"serial pulls":            {kubeletArgs("Init", "{serialize-image-pulls: 'false'}"), "it: serialize-image-pulls"},
 	"mirror":                  {registryPatch(`.mirrors."docker.io"`, `endpoint = ["https://m.test"]`), "registries={docker.io: {mirrors: [https://m.test]}}"},
 	"local registry":          {registryPatch(`.mirrors."localhost:5001"`, `endpoint = ["http://kind-registry:5000"]`), "!registries", "directly"},
 	"registry TLS":            {mounted + registryPatch(`.configs."m.test".tls`, `ca_file = "/etc/hack/ca"`), "m.test: {caFile: /src/hack/ca}"},
@@ -169,6 +183,8 @@ func TestErrorsNameTheKey(t *testing.T) {
 		args("apiServer", "{audit-policy-file: /etc/passwd}"):                         "extraMounts",
 		args("apiServer", "7"):                                                        "must be a map",
 		kubeletArgs("Init", "{authorization-mode: AlwaysAllow}"):                      "authorization-mode",
+		"nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/hosts}]}]":          "hosts block",
+		patch("Kubelet", "serverTLSBootstrap: true"):                                  "already signs",
 		patch("Init", "skipPhases: [addon/coredns]"):                                  "skipPhases",
 		args("scheduler", "{feature-gates: 'A=true'}") + "\nfeatureGates: {A: false}": "share one value",
 		"containerdConfigPatches: ['plugins.nri.disable = false']":                    "plugins.nri.disable",

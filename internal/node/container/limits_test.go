@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kube/expand"
 )
 
@@ -91,5 +92,12 @@ func TestAnEmptyLocalhostProfileIsRejected(t *testing.T) {
 		if profile, err := seccompProfile(security, Node{}); err == nil {
 			t.Errorf("got %v, want an error", profile)
 		}
+	}
+}
+
+func TestMountsProvideSeccompProfiles(t *testing.T) {
+	n := Node{SeccompDir: "/own", Mounts: nodespec.Mounts{{Host: "/src", Node: "/var/lib/kubelet/seccomp/profiles"}}}
+	if mounted, own := n.seccompFile("profiles/a.json"), n.seccompFile("b.json"); mounted != "/src/a.json" || own != "/own/b.json" {
+		t.Errorf("got %s and %s", mounted, own)
 	}
 }
