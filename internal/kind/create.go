@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"strings"
 	"time"
 
@@ -49,6 +51,11 @@ func (h Host) create(ctx context.Context, r creation) error {
 	if err != nil {
 		return err
 	}
+	release, err := reserveName(wanted.Name)
+	if err != nil {
+		return err
+	}
+	defer release()
 	if err := errors.Join(h.checkFree(ctx, wanted.Name), checkKubeconfig(*r.kubeconfig)); err != nil {
 		return err
 	}
@@ -77,6 +84,19 @@ func (h Host) create(ctx context.Context, r creation) error {
 	}
 	h.log("You can now use your cluster with:\n\n%s", example)
 	return nil
+}
+
+// reserveName excludes a concurrent creation, whose cleanup would delete this cluster. The lock is an abstract socket,
+// which leaves no file behind and which only Linux has.
+func reserveName(name string) (release func(), err error) {
+	if runtime.GOOS != "linux" {
+		return func() {}, nil
+	}
+	lock, err := net.Listen("unix", fmt.Sprintf("@proa-kind/%d/%s", os.Geteuid(), name))
+	if err != nil {
+		return nil, fmt.Errorf("another command is creating a cluster with the name %q: %w", name, err)
+	}
+	return func() { lock.Close() }, nil
 }
 
 func (h Host) checkFree(ctx context.Context, name string) error {

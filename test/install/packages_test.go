@@ -60,7 +60,7 @@ func TestActionStartsAClusterForLaterSteps(t *testing.T) {
 
 func TestActionTakesTheInputsOfKindAction(t *testing.T) {
 	s := newSite(t)
-	host := s.cleanHost(t)
+	host := s.cleanHost(t, "/var/lib/proa.d")
 	const inputs = `RUNNER_TEMP=$PWD GITHUB_ENV=$PWD/env GITHUB_PATH=$PWD/path GITHUB_OUTPUT=$PWD/output INPUT_VERSION=v0.29.0 INPUT_WAIT=30s `
 	host.expect(t, "through sudo", inputs+"ACTION_REF="+version(t)+" INPUT_BASE_URL="+s.url+" /src/packaging/action.sh 2>&1")
 	const step = "set -a; . ./env; PATH=$(cat path):$PATH; "
