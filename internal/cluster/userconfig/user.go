@@ -24,7 +24,7 @@ type Account struct {
 // CallingUser returns the user who invoked sudo, or else the user of this process. ok is false if there is neither a
 // sudo user nor a terminal, as in a script or service that root runs.
 func CallingUser() (p Account, ok bool) {
-	if id := trust.Caller(); id != "" && id != "0" {
+	if id := trust.Caller(); id != "" && id != "0" && os.Geteuid() == 0 { // `sudo -u` cannot write the caller's files
 		return lookUp(id)
 	}
 	home, err := os.UserHomeDir()
