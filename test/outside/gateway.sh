@@ -21,15 +21,24 @@ check_addon() {
   PROA_KIND_ARGS='--addons ingress' kind create cluster --name kind
   [ -z "${UPSTREAM:-}" ] || install_addon
   timeout 1m sh -c 'until kubectl get gatewayclass/traefik; do sleep 0.2; done'
+  [ -n "${UPSTREAM:-}" ] || manifest >"$(proa list -o json | grep -om1 '/[^"]*kind-kind')/addons/proa-ingress.yaml"
+  kubectl -n proa-ingress wait --for='jsonpath={.spec.ports[?(@.port==8883)].name}' --timeout 2m service/traefik
   kubectl wait --for=condition=Accepted --timeout 5m gatewayclass/traefik
   conformance.test -test.v -test.run '^TestConformance$' -gateway-class traefik -conformance-profiles GATEWAY-HTTP,GATEWAY-GRPC
+}
+
+# Traefik opens no ports for Gateways, and the addon has only 80 and 443. The tests of optional features use three more.
+manifest() {
+  sed -e '/--ping=true/a\        - --entryPoints.tls.address=:8443\n        - --entryPoints.mqtt.address=:8883' \
+    -e '/name: websecure, port/a\  - {name: alt, port: 8080}\n  - {name: tls, port: 8443}\n  - {name: mqtt, port: 8883}' \
+    "$root/internal/controlplane/addons/ingress.yaml"
 }
 
 # Upstream has neither the addon nor a load balancer.
 install_addon() {
   kubectl apply --server-side -f "$root/bin/gateway-api.yaml"
   kubectl wait --for=condition=Established crd --all
-  kubectl apply -f "$root/internal/controlplane/addons/ingress.yaml"
+  manifest | kubectl apply -f -
   kubectl -n proa-ingress patch service traefik --subresource status \
     --patch "status: {loadBalancer: {ingress: [{ip: $(kubectl get node node -o 'jsonpath={.status.addresses[0].address}')}]}}"
 }
