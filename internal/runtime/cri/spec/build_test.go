@@ -247,6 +247,7 @@ func TestAppArmorProfile(t *testing.T) {
 	for name, c := range map[string]struct {
 		host       Host
 		asked      *runtimeapi.SecurityProfile
+		old        string
 		privileged bool
 		want       string
 	}{
@@ -257,6 +258,9 @@ func TestAppArmorProfile(t *testing.T) {
 		"privileged":                     {host: confining, privileged: true},
 		"privileged, RuntimeDefault":     {host: confining, asked: profile(runtimeapi.SecurityProfile_RuntimeDefault, ""), privileged: true},
 		"privileged, Localhost":          {host: confining, asked: profile(runtimeapi.SecurityProfile_Localhost, "mine"), privileged: true, want: "mine"},
+		"old field":                      {host: confining, old: "localhost/mine", want: "mine"},
+		"old field, unconfined":          {host: confining, old: "unconfined"},
+		"both fields":                    {host: confining, asked: profile(runtimeapi.SecurityProfile_RuntimeDefault, ""), old: "unconfined", want: "default"},
 		"no AppArmor":                    {},
 		"no AppArmor and RuntimeDefault": {asked: profile(runtimeapi.SecurityProfile_RuntimeDefault, "")},
 	} {
@@ -264,6 +268,7 @@ func TestAppArmorProfile(t *testing.T) {
 			in := plain()
 			in.Host.AppArmor, in.Host.DefaultAppArmorProfile = c.host.AppArmor, c.host.DefaultAppArmorProfile
 			in.Config.Linux.SecurityContext.Apparmor, in.Config.Linux.SecurityContext.Privileged = c.asked, c.privileged
+			in.Config.Linux.SecurityContext.ApparmorProfile = c.old //nolint:staticcheck // still sent by old clients
 			s, err := Build(in)
 			if err != nil {
 				t.Fatal(err)

@@ -73,21 +73,30 @@ func SeccompProfile(c *runtimeapi.ContainerConfig) *runtimeapi.SecurityProfile {
 	if p := sc.GetSeccomp(); p != nil {
 		return p
 	}
-	old := sc.GetSeccompProfilePath() //nolint:staticcheck // still sent by old clients
-	if ref, ok := strings.CutPrefix(old, "localhost/"); ok {
+	return parseProfile(sc.GetSeccompProfilePath(), runtimeapi.SecurityProfile_Unconfined) //nolint:staticcheck // still sent by old clients
+}
+
+// parseProfile converts a deprecated CRI field. Any other text than a known form yields the fallback.
+func parseProfile(text string, fallback runtimeapi.SecurityProfile_ProfileType) *runtimeapi.SecurityProfile {
+	switch ref, local := strings.CutPrefix(text, "localhost/"); {
+	case local:
 		return &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Localhost, LocalhostRef: ref}
-	}
-	if old == "runtime/default" || old == "docker/default" {
+	case text == "runtime/default" || text == "docker/default":
 		return &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_RuntimeDefault}
+	case text == "unconfined":
+		return &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Unconfined}
 	}
-	return &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Unconfined}
+	return &runtimeapi.SecurityProfile{ProfileType: fallback}
 }
 
 // AppArmorProfile returns the name of the AppArmor profile that the container runs under, "" for unconfined. As with
 // containerd, a container that specifies no profile gets the runtime's default, or runs unconfined if it is privileged.
 func (in *Input) AppArmorProfile() string {
 	p := in.security().GetApparmor()
-	switch p.GetProfileType() { // a nil profile yields RuntimeDefault
+	if p == nil {
+		p = parseProfile(in.security().GetApparmorProfile(), runtimeapi.SecurityProfile_RuntimeDefault) //nolint:staticcheck // still sent by old clients
+	}
+	switch p.ProfileType {
 	case runtimeapi.SecurityProfile_Localhost:
 		return strings.TrimPrefix(p.LocalhostRef, "localhost/")
 	case runtimeapi.SecurityProfile_RuntimeDefault:
