@@ -108,7 +108,7 @@ machine-test-arm64: release
 .PHONY: kernel-test
 kernel-test: setup build ## test on cgroup v2 with Ubuntu's AppArmor settings, in QEMU; PART=regexp RERUN=1 KEEP=1
 	@hack/setup.sh test
-	go run ./test/machine -suite kernel -cpus 1 -part '$(value PART)' $(if $(RERUN),-rerun) $(if $(KEEP),-keep)
+	go run ./test/machine -suite kernel -cpus 1 -memory 5120 -part '$(value PART)' $(if $(RERUN),-rerun) $(if $(KEEP),-keep)
 
 # The package under systemd, and the image in Docker.
 machine-test-release: release

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -21,10 +22,19 @@ import (
 //go:embed node-exclusions.txt
 var nodeExclusions string
 
-const withoutSysResource = `
-Checks the negative oom_score_adj of a Guaranteed pod, which needs CAP_SYS_RESOURCE. This host lacks it.
-	InPlace Resize.*(?i:guaranteed)
-`
+// hostExclusions lists the specs that need something which this host lacks. `make kernel-test` runs them.
+func hostExclusions() (list string) {
+	if !testnode.CanLowerOOMScore() {
+		list += "\nChecks the negative oom_score_adj of a Guaranteed pod, which needs CAP_SYS_RESOURCE.\n\tInPlace Resize.*(?i:guaranteed)\n"
+	}
+	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err != nil {
+		list += "\nNeeds cgroup v2.\n\twith a critical pod - should avoid swap\n"
+	}
+	if exec.Command("unshare", "--net", "ip", "link", "add", "probe", "type", "dummy").Run() != nil {
+		list += "\nNeeds a kernel with dummy links.\n\tPrivilegedPod .*should enable privileged commands\n"
+	}
+	return list
+}
 
 // nodeSpecs returns the selected specs of the node suite that are not excluded. With -list it
 // prints the excluded ones.
@@ -33,11 +43,7 @@ func (c config) nodeSpecs(ctx context.Context, made assets.Assets) ([]suite.Spec
 	if err != nil {
 		return nil, err
 	}
-	list := nodeExclusions
-	if !testnode.CanLowerOOMScore() {
-		list += withoutSysResource
-	}
-	exclusions, err := suite.ParseExclusions(list)
+	exclusions, err := suite.ParseExclusions(nodeExclusions + hostExclusions())
 	if err != nil {
 		return nil, err
 	}

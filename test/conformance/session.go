@@ -131,7 +131,7 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	e2e := suite.Runner{
 		Program: made.E2E(), Title: "Kubernetes e2e suite", Dir: results.Logs(), Logs: results.Logs(), Limit: c.limit,
 		Args: []string{
-			"--provider=skeleton", "--node-os-distro=custom",
+			"--provider=skeleton", "--node-os-distro=" + distro(),
 			"--kubeconfig=" + proa.Kubeconfig(), "--kubectl-path=" + made.Kubectl(), "--e2e-output-dir=" + results.Logs(),
 		},
 	}
@@ -140,6 +140,14 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	}
 	q := queue{runners: []runner{e2e}, version: version, results: results, out: os.Stderr}
 	return q.runAll(ctx, specs, c.parallel)
+}
+
+// distro returns the name by which the suite decides whether nodes have AppArmor.
+func distro() string {
+	if _, err := os.Stat("/sys/kernel/security/apparmor/profiles"); err == nil {
+		return "ubuntu"
+	}
+	return "custom"
 }
 
 // publish writes the report to the terminal, to files next to the results and, for a full run, to the documentation.

@@ -104,7 +104,7 @@ func (s *session) install(proa string) error {
 }
 
 // built lists the files that `make build` produces.
-var built = []string{"proa", "proa-keeper", "pause", "quickstart.tar"}
+var built = []string{"proa", "proa-keeper", "pause", "quickstart.tar", "gateway-api.yaml"}
 
 func (s *session) upload(path string) error {
 	f, err := os.Open(path)

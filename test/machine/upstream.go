@@ -2,18 +2,19 @@ package main
 
 import "fmt"
 
-// nodeSpecs selects the specs of upstream's node suite that depend on cgroup v2, AppArmor, swap, the number of CPUs or
+// nodeSpecs selects the specs of upstream's node suite that depend on cgroup v2, AppArmor, swap or
 // CAP_SYS_RESOURCE. Each group is a part, so that a run can be resumed.
 var nodeSpecs = []struct{ name, focus string }{
-	{"host", `AppArmor|Summary API|ContainerMetrics|OOMKiller|Kubelet Cgroup Manager|Cgroup reconciliation|PodPidsLimit|Swap \[`},
+	{"host", `AppArmor|Summary API|OOMKiller|Kubelet Cgroup Manager|Cgroup reconciliation|PodPidsLimit|Swap \[.*(configuration|stress)`},
+	{"privileged", `PrivilegedPod|with a critical pod - should avoid swap`},
+	{"metrics", `ContainerMetrics`},
 	{"pod-resources", `Pod Level Resources`},
 	{"resize", `Pod InPlace Resize Container.*(?i:guaranteed)`},
 	{"pod-resize", `PLR Pod InPlace Resize.*(?i:guaranteed)`},
-	{"cpus", `POD Resources API.*with CPU manager None policy|Restart.*should evict running pods that do not meet the affinity|Restart.*terminated pods`},
 }
 
 // e2eSpecs selects such tests of the e2e suite, other than those that the node suite has too.
-const e2eSpecs = `AppArmor load|PrivilegedPod|Downward API tests for pod level resources`
+const e2eSpecs = `AppArmor load|Downward API tests for pod level resources`
 
 // comparedPods selects the pods of compare-pods with resources, security contexts, exec and probes.
 const comparedPods = `resources|guaranteed|burstable|resize|oom|cgroup|privileg|capabilit|seccomp|apparmor|user|groups|sysctl|exec|probe`

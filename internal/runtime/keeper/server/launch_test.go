@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -37,6 +38,8 @@ func withLauncher(c *keeper.LaunchConfig) { c.Libcontainer = false }
 func TestLaunchIsLikeLibcontainer(t *testing.T) {
 	launched := keepertest.Start(t, withLauncher)
 	reference := keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Libcontainer = true })
+	mountCopy(t, launched.Rootfs)
+	mountCopy(t, reference.Rootfs)
 	for name, change := range map[string]func(*specs.Spec){
 		"ordinary": func(*specs.Spec) {},
 		"user": func(s *specs.Spec) {
@@ -96,6 +99,18 @@ func TestLaunchIsLikeLibcontainer(t *testing.T) {
 	}
 }
 
+// mountCopy makes a directory a file system of its own, as a real container's root is. Its entry in mountinfo then has
+// neither the path nor the options of the host's /tmp.
+func mountCopy(t *testing.T, dir string) {
+	original := filepath.Join(t.TempDir(), "root")
+	noError(t, os.Rename(dir, original))
+	noError(t, os.Mkdir(dir, 0o755))
+	noError(t, unix.Mount("root", dir, "tmpfs", 0, ""))
+	t.Cleanup(func() { noError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+	noError(t, unix.Mount("", dir, "", unix.MS_PRIVATE, ""))
+	noError(t, exec.Command("cp", "-aT", original, dir).Run())
+}
+
 // TestMountsDoNotReachTheHost nests one volume in another whose source is a shared mount, as all are under systemd.
 func TestMountsDoNotReachTheHost(t *testing.T) {
 	bothWays(t, testMountsDoNotReachTheHost)
@@ -151,7 +166,7 @@ func viewOf(t *testing.T, k *keepertest.Real, change func(*specs.Spec)) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strings.NewReplacer(k.Cgroup, "/CGROUP", k.Rootfs, "/ROOTFS", k.RunDir, "/RUN").Replace(seen + "entered:\n" + string(entered))
+	return strings.NewReplacer(k.Cgroup, "/CGROUP", k.RunDir, "/RUN").Replace(seen + "entered:\n" + string(entered))
 }
 
 var capabilities = []string{"CAP_NET_BIND_SERVICE", "CAP_CHOWN", "CAP_NO_SUCH"}

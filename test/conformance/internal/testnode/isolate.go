@@ -14,6 +14,8 @@ import (
 // with the script $2. Eviction specs consume memory until the node intervenes; the limit protects the host if it does not.
 const enterCgroup = `set -e
 for root in $(findmnt -rn -t cgroup,cgroup2 -o TARGET | grep ^/sys/fs/cgroup); do
+	# systemd enables only the controllers that its units use.
+	[ "$root" != /sys/fs/cgroup ] || sed 's/[^ ]*/+&/g' "$root/cgroup.controllers" >"$root/cgroup.subtree_control"
 	mkdir "$root/$1"
 	for file in cpuset.cpus cpuset.mems; do [ ! -e "$root/$file" ] || cat "$root/$file" >"$root/$1/$file"; done
 	for file in memory.max memory.limit_in_bytes; do [ ! -e "$root/$1/$file" ] || echo 4G >"$root/$1/$file"; done
