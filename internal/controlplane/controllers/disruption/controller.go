@@ -50,6 +50,7 @@ type controller struct {
 	recorder    record.EventRecorder
 	clock       clock.PassiveClock
 	loop        *reconcile.Loop
+	latest      reconcile.LastWritten[*policyv1.PodDisruptionBudget]
 }
 
 // New returns a controller that watches budgets and pods, and reads the pods' controllers.
@@ -72,7 +73,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		c.loop.WaitFor(i)
 	}
 	return c.loop, errors.Join(
-		c.loop.Watch(informer.PodDisruptionBudgets(factory).Informer(), nil),
+		c.loop.WatchOwners(informer.PodDisruptionBudgets(factory).Informer(), c.latest.Forget),
 		c.loop.WatchChanges(informer.Pods(factory).Informer(), c.podChanged),
 	)
 }
@@ -126,6 +127,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
+	b = c.latest.Newest(b)
 	o, err := c.evaluate(ctx, b)
 	if errors.Is(err, errNoController) || errors.Is(err, errNoScale) {
 		return cmp.Or[error](c.write(ctx, b, failedStatus(b, err)), reconcile.Waiting(err.Error())) // a backoff would only repeat the event
@@ -235,7 +237,7 @@ func (c *controller) write(ctx context.Context, b *policyv1.PodDisruptionBudget,
 	}
 	now := b.DeepCopy()
 	now.Status = status
-	_, err := c.client.PolicyV1().PodDisruptionBudgets(b.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{})
+	err := c.latest.Written(c.client.PolicyV1().PodDisruptionBudgets(b.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{}))
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
