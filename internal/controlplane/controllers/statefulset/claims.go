@@ -43,6 +43,16 @@ func (c *controller) createClaim(ctx context.Context, set *appsv1.StatefulSet, p
 	return nil
 }
 
+// applyRetention updates the owners of the pods' claims.
+func (c *controller) applyRetention(ctx context.Context, set *appsv1.StatefulSet, pods []*v1.Pod) error {
+	for _, p := range pods {
+		if err := c.updateClaimOwners(ctx, set, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // updateClaimOwners sets the owner references that persistentVolumeClaimRetentionPolicy demands.
 func (c *controller) updateClaimOwners(ctx context.Context, set *appsv1.StatefulSet, p *v1.Pod) error {
 	ordinal, _ := ordinalOf(set, p)
@@ -54,6 +64,7 @@ func (c *controller) updateClaimOwners(ctx context.Context, set *appsv1.Stateful
 		if err != nil {
 			return err
 		}
+		claim = c.latestClaims.Newest(claim)
 		refs, changed, conflict := claimOwners(set, p, claim)
 		if conflict && (changed || p.Status.Phase == v1.PodPending) {
 			c.recorder.Eventf(set, v1.EventTypeWarning, "ConflictingController",
@@ -64,7 +75,7 @@ func (c *controller) updateClaimOwners(ctx context.Context, set *appsv1.Stateful
 		}
 		now := claim.DeepCopy()
 		now.OwnerReferences = refs
-		_, err = c.client.CoreV1().PersistentVolumeClaims(claim.Namespace).Update(ctx, now, metav1.UpdateOptions{})
+		err = c.latestClaims.Written(c.client.CoreV1().PersistentVolumeClaims(claim.Namespace).Update(ctx, now, metav1.UpdateOptions{}))
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("could not update claim %s for delete policy ownerRefs: %w", claim.Name, err)
 		}
@@ -84,7 +95,7 @@ func (c *controller) hasStaleClaims(set *appsv1.StatefulSet, p *v1.Pod) bool {
 	ordinal, _ := ordinalOf(set, p)
 	for _, want := range newClaims(set, ordinal) {
 		claim, err := c.claims.PersistentVolumeClaims(want.Namespace).Get(want.Name)
-		if err == nil && isStale(claim, podKind, p) {
+		if err == nil && isStale(c.latestClaims.Newest(claim), podKind, p) {
 			return true
 		}
 	}

@@ -45,6 +45,9 @@ type controller struct {
 	clock     clock.PassiveClock
 	loop      *reconcile.Loop
 	latest    reconcile.LastWritten[*appsv1.StatefulSet]
+
+	// latestClaims keeps a stale cache from hiding an owner reference that would delete a claim.
+	latestClaims reconcile.LastWritten[*v1.PersistentVolumeClaim]
 }
 
 // New returns a controller that watches StatefulSets, their pods, revisions and claims.
@@ -97,6 +100,7 @@ func (c *controller) claimDeleted(old, current any) (keys []string) {
 	if !ok || current != nil {
 		return nil
 	}
+	c.latestClaims.Forget(claim.UID)
 	sets, err := c.sets.StatefulSets(claim.Namespace).List(labels.Everything())
 	if err != nil {
 		return nil
@@ -155,7 +159,8 @@ func (c *controller) reconcile(ctx context.Context, set *appsv1.StatefulSet) err
 	}
 	recordMetrics(set, s.unavailable)
 	surplus := revision.Surplus(others, set.Spec.RevisionHistoryLimit, func(r *appsv1.ControllerRevision) bool { return lives[r.Name] })
-	return errors.Join(c.act(ctx, set, pods, s), c.revisions.Remove(ctx, set, surplus), c.writeStatus(ctx, set, s.status))
+	err = c.act(ctx, set, pods, &s)
+	return errors.Join(err, c.revisions.Remove(ctx, set, surplus), c.writeStatus(ctx, set, s.status))
 }
 
 // versionNamed returns the named revision, falling back to the update revision if the name is not found.
@@ -184,27 +189,29 @@ func (c *controller) writeStatus(ctx context.Context, set *appsv1.StatefulSet, s
 }
 
 // act applies the planned actions. It creates claims first, because pods depend on them.
-func (c *controller) act(ctx context.Context, set *appsv1.StatefulSet, pods []*v1.Pod, s step) error {
+func (c *controller) act(ctx context.Context, set *appsv1.StatefulSet, pods []*v1.Pod, s *step) error {
 	if s.recheck > 0 {
 		c.loop.AddAfter(set.Namespace+"/"+set.Name, s.recheck)
 	}
 	if set.DeletionTimestamp != nil {
 		return nil
 	}
-	if len(set.Spec.VolumeClaimTemplates) > 0 {
-		for _, p := range s.claimOwners {
-			if err := c.updateClaimOwners(ctx, set, p); err != nil {
-				return err
-			}
-		}
-		for _, p := range s.claims {
-			if err := c.createClaims(ctx, set, p); err != nil {
-				return err
-			}
+	if err := c.applyRetention(ctx, set, s.claimOwners); err != nil {
+		return err
+	}
+	for _, p := range s.claims {
+		if err := c.createClaims(ctx, set, p); err != nil {
+			return err
 		}
 	}
 	_, updated := podcontrol.SlowStart(len(s.updateIdentity), func(i int) error { return c.updateIdentity(ctx, set, s.updateIdentity[i]) })
 	_, made := c.control.CreateBatch(ctx, set, pods, replicaBytes(set), len(s.create), func(i int) error { return c.create(ctx, set, s.create[i]) })
+	if made != nil {
+		s.afterFailedCreation()
+	}
+	if err := c.applyRetention(ctx, set, s.condemned); err != nil {
+		return errors.Join(updated, err)
+	}
 	removed := podcontrol.InParallel(s.remove, func(p *v1.Pod) error {
 		done, err := c.control.DeleteWithoutEvent(ctx, set, p)
 		if done || err != nil {

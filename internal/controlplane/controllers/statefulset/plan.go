@@ -35,10 +35,26 @@ type step struct {
 	remove         []*v1.Pod
 	updateIdentity []*v1.Pod // pods with wrong identity labels or volumes
 	claims         []*v1.Pod // pending pods whose claims may be missing
-	claimOwners    []*v1.Pod // pods whose claims must follow the retention policy
+	claimOwners    []*v1.Pod // replicas, whose claims must follow the retention policy
+	condemned      []*v1.Pod // surplus pods, whose claims must follow it before they are removed
 	unavailable    int       // replicas that are missing or unavailable
 	status         appsv1.StatefulSetStatus
 	recheck        time.Duration
+}
+
+// afterFailedCreation postpones the scale-down, and the update of running pods, because nothing would replace them.
+func (s *step) afterFailedCreation() {
+	s.remove = slices.DeleteFunc(s.remove, func(p *v1.Pod) bool {
+		if slices.Contains(s.condemned, p) {
+			return true
+		}
+		stays := !podcontrol.IsTerminal(p) && runsContainer(p)
+		if stays && revisionOf(p) == s.status.CurrentRevision {
+			s.status.CurrentReplicas++ // deleteOutdated has subtracted it
+		}
+		return stays
+	})
+	s.condemned = nil
 }
 
 // planner holds the intermediate state while plan decides which pods to create and delete. Its memory use is
@@ -160,7 +176,7 @@ func (w *planner) manage() {
 	} else if !w.ensureInOrder() {
 		return
 	}
-	w.step.claimOwners = append(w.step.claimOwners, w.surplus...) // only now is the scale-down certain
+	w.step.condemned = w.surplus // only now is the scale-down certain
 	unhealthy := w.firstUnavailableSurplus()
 	for _, p := range w.surplus {
 		w.scaleDown(p, unhealthy)

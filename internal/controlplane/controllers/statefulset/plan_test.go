@@ -355,11 +355,11 @@ func TestABlockedScaleDownDoesNotCondemnClaims(t *testing.T) {
 	c := newCluster(set(2))
 	c.settle()
 	*c.set.Spec.Replicas, c.pods[0].Status.Conditions = 1, nil
-	if slices.Contains(c.step().claimOwners, c.pods[1]) {
+	if slices.Contains(c.step().condemned, c.pods[1]) {
 		t.Error("the claims are handed to a pod that is not being removed")
 	}
 	c.move(c.pods[0])
-	if !slices.Contains(c.step().claimOwners, c.pods[1]) {
+	if !slices.Contains(c.step().condemned, c.pods[1]) {
 		t.Error("the claims are not handed to the removed pod")
 	}
 }
