@@ -7,6 +7,7 @@ import (
 	appslisters "k8s.io/client-go/listers/apps/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	policylisters "k8s.io/client-go/listers/policy/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/informer"
 )
@@ -19,6 +20,7 @@ type listers struct {
 	replicaSets  appslisters.ReplicaSetLister
 	statefulSets appslisters.StatefulSetLister
 	budgets      policylisters.PodDisruptionBudgetLister
+	caches       []cache.DoneChecker // those for which the scheduler has no event handler
 }
 
 func newListers(f informer.Factory) (listers, error) {
@@ -27,6 +29,10 @@ func newListers(f informer.Factory) (listers, error) {
 		servicesOf: servicesOf, controllers: informer.ReplicationControllers(f).Lister(),
 		replicaSets: informer.ReplicaSets(f).Lister(), statefulSets: informer.StatefulSets(f).Lister(),
 		budgets: informer.PodDisruptionBudgets(f).Lister(),
+		caches: []cache.DoneChecker{
+			informer.ReplicaSets(f).Informer().HasSyncedChecker(), informer.StatefulSets(f).Informer().HasSyncedChecker(),
+			informer.PodDisruptionBudgets(f).Informer().HasSyncedChecker(),
+		},
 	}, err
 }
 

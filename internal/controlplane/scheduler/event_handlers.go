@@ -19,7 +19,7 @@ type eventHandler struct {
 
 // addEventHandlers registers handlers that send each change to Run's goroutine. The returned stop function
 // removes the handlers.
-func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache.ResourceEventHandlerRegistration, stop func(), err error) {
+func (s *Scheduler) addEventHandlers(ctx context.Context) (caches []cache.DoneChecker, stop func(), err error) {
 	var stops []func()
 	stop = func() {
 		for _, f := range stops {
@@ -48,10 +48,10 @@ func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache
 			stop()
 			return nil, nil, err
 		}
-		registrations = append(registrations, r)
+		caches = append(caches, r.HasSyncedChecker())
 		stops = append(stops, func() { _ = h.informer.RemoveEventHandler(r) })
 	}
-	return registrations, stop, nil
+	return caches, stop, nil
 }
 
 func (s *Scheduler) podChanged(old, now any) {

@@ -27,10 +27,10 @@ type Claims interface {
 	OnChange(f func())
 }
 
-// stateful is an optional interface of Claims that build their state from informer events.
-type stateful interface {
-	// Handler returns the event handler that must have synced before PodClaims is called.
-	Handler() cache.ResourceEventHandlerRegistration
+// cached is an optional interface of Claims that read from informers.
+type cached interface {
+	// Caches returns what must have synced before PodClaims is called.
+	Caches() []cache.DoneChecker
 }
 
 // PodClaims are the claims of one pod that is being scheduled.

@@ -100,7 +100,7 @@ func (s *Scheduler) profileOf(pod *v1.Pod) *profile.Profile {
 
 // Run schedules pods until ctx is canceled.
 func (s *Scheduler) Run(ctx context.Context) error {
-	registrations, stop, err := s.addEventHandlers(ctx)
+	caches, stop, err := s.addEventHandlers(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,11 +108,11 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	defer s.reporter.run(ctx)()
 	for _, k := range s.config.claimKinds() {
 		k.OnChange(func() { s.send(ctx, "claims", func() { s.queue.ClusterChanged(k.helped, claimChangeMayHelp) }) })
-		if h, ok := k.Claims.(stateful); ok {
-			registrations = append(registrations, h.Handler())
+		if c, ok := k.Claims.(cached); ok {
+			caches = append(caches, c.Caches()...)
 		}
 	}
-	s.waitForSync(ctx, registrations...)
+	s.waitForSync(ctx, append(caches, s.listers.caches...))
 	for {
 		s.applyPendingChanges()
 		s.countPending()
@@ -144,14 +144,13 @@ func (s *Scheduler) wait(ctx context.Context) bool {
 }
 
 // waitForSync applies the informers' initial lists before any pod is scheduled. Otherwise a pod could be reported
-// unschedulable just because the nodes have not been listed yet.
-func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.ResourceEventHandlerRegistration) {
+// unschedulable just because the nodes have not been listed yet, or be placed regardless of attach limits, device
+// taints and disruption budgets.
+func (s *Scheduler) waitForSync(ctx context.Context, caches []cache.DoneChecker) {
 	synced := make(chan struct{})
 	go func() {
 		defer close(synced)
-		for _, r := range registrations {
-			cache.WaitFor(ctx, "", r.HasSyncedChecker())
-		}
+		cache.WaitFor(ctx, "", caches...)
 	}()
 	for {
 		select {

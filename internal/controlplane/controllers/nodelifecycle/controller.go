@@ -64,6 +64,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		c.known.add(node)
 		return c.reconcile(ctx, node.DeepCopy())
 	})
+	c.loop.WaitFor(informer.Pods(factory).Informer())
 	c.loop.RunAlongside(resetZoneMetricsAfter)
 	return c.loop, errors.Join(c.loop.WatchChanges(nodes.Informer(), c.zones.observe), c.loop.WatchChanges(informer.Leases(factory).Informer(), c.seen.observeLease))
 }

@@ -48,7 +48,7 @@ type Binder struct {
 	slices                   *tracker.Tracker
 	selectors                *cel.Cache
 	allocated                *allocated
-	handler                  cache.ResourceEventHandlerRegistration
+	caches                   []cache.DoneChecker
 	written                  assumed.Objects[*resourceapi.ResourceClaim]
 
 	mu       sync.Mutex
@@ -78,17 +78,18 @@ func New(ctx context.Context, client kubernetes.Interface, factory informer.Fact
 	}
 	_, errSlices := slices.AddEventHandler(anyChange)
 	_, errClasses := informer.DeviceClasses(factory).Informer().AddEventHandler(anyChange)
-	b.handler, err = informer.ResourceClaims(factory).Informer().AddEventHandler(contain.Handler("scheduler", cache.ResourceEventHandlerFuncs{
+	claims, err := informer.ResourceClaims(factory).Informer().AddEventHandler(contain.Handler("scheduler", cache.ResourceEventHandlerFuncs{
 		AddFunc: b.claimChanged, UpdateFunc: func(_, now any) { b.claimChanged(now) }, DeleteFunc: b.claimDeleted,
 	}))
 	if err := errors.Join(errSlices, errClasses, err); err != nil {
 		return nil, fmt.Errorf("scheduler's devices: %w", err)
 	}
+	b.caches = []cache.DoneChecker{claims.HasSyncedChecker(), slices.HasSyncedChecker(), informer.DeviceClasses(factory).Informer().HasSyncedChecker()}
 	return b, nil
 }
 
-// Handler returns the event handler that tracks allocated devices. Until it has synced, a device could be allocated twice.
-func (b *Binder) Handler() cache.ResourceEventHandlerRegistration { return b.handler }
+// Caches returns the binder's state. Until it has synced, a device could be allocated twice or despite a taint.
+func (b *Binder) Caches() []cache.DoneChecker { return b.caches }
 
 func (b *Binder) claimChanged(o any) {
 	claim := o.(*resourceapi.ResourceClaim)

@@ -42,6 +42,7 @@ type Binder struct {
 	capacity                 storageCapacity
 	assumedVolumes           assumed.Objects[*v1.PersistentVolume]
 	assumedClaims            assumed.Objects[*v1.PersistentVolumeClaim]
+	caches                   []cache.DoneChecker
 }
 
 var _ scheduler.Claims = (*Binder)(nil)
@@ -63,6 +64,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error)
 		informer.PersistentVolumeClaims(factory).Informer(), informer.PersistentVolumes(factory).Informer(), informer.StorageClasses(factory).Informer(),
 		informer.CSIDrivers(factory).Informer(), informer.CSINodes(factory).Informer(), informer.VolumeAttachments(factory).Informer(), informer.CSIStorageCapacities(factory).Informer(),
 	} {
+		b.caches = append(b.caches, informer.HasSyncedChecker())
 		if _, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: func(any) { b.Notify() }, UpdateFunc: func(any, any) { b.Notify() }, DeleteFunc: func(any) { b.Notify() },
 		}); err != nil {
@@ -71,6 +73,9 @@ func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error)
 	}
 	return b, nil
 }
+
+// Caches returns the storage informers. Until they have synced, nodes appear to have no attach or capacity limits.
+func (b *Binder) Caches() []cache.DoneChecker { return b.caches }
 
 // PodClaims returns the volume constraints of a pod, separating bound claims from unbound WaitForFirstConsumer claims.
 func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {

@@ -1,0 +1,56 @@
+package scheduler_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/volumes"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+func TestNoPodIsScheduledBeforeEveryCacheHasSynced(t *testing.T) {
+	for _, late := range []string{"poddisruptionbudgets", "replicasets", "csinodes", "volumeattachments", "devicetaintrules", "deviceclasses"} {
+		synctest.Test(t, func(t *testing.T) {
+			client := fake.NewClientset(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: v1.PodSpec{SchedulerName: scheduler.Name}})
+			factory, events := &lateFactory{informer.New(client), informer.New(client), late}, record.NewFakeRecorder(100)
+			binder, errVolumes := volumes.New(client, factory)
+			allocator, errDevices := devices.New(t.Context(), client, factory)
+			s, err := scheduler.New(scheduler.Config{Client: client, Informers: factory, Recorder: events, Clock: clock.RealClock{}, Volumes: binder, Devices: allocator})
+			c := cluster{t: t, scheduler: s}
+			c.must(errors.Join(errVolumes, errDevices, err))
+			c.runScheduler()
+			for i, f := range []informer.Factory{factory.Factory, factory.late} {
+				f.Start(t.Context().Done())
+				synctest.Wait()
+				if tried, synced := len(events.Events) > 0, i == 1; tried != synced {
+					t.Errorf("%s synced: %t, but the pod was tried: %t", late, synced, tried)
+				}
+			}
+		})
+	}
+}
+
+// lateFactory leaves one resource to a factory that is started separately.
+type lateFactory struct {
+	informer.Factory
+	late     informer.Factory
+	resource string
+}
+
+func (f *lateFactory) Informer(r schema.GroupVersionResource) cache.SharedIndexInformer {
+	if r.Resource == f.resource {
+		return f.late.Informer(r)
+	}
+	return f.Factory.Informer(r)
+}
