@@ -58,7 +58,7 @@ func (c *cluster) awaitIdle(ctx context.Context) (writes int, err error) {
 			}
 		}
 		if ctx.Err() != nil {
-			return 0, fmt.Errorf("not settled after the writes %v: %w", c.audit.writes, ctx.Err())
+			return 0, fmt.Errorf("not settled after the writes %v; %s: %w", c.audit.writes, c.cpuTimes(), ctx.Err())
 		}
 		writes += n
 		if idle++; busy {
@@ -88,4 +88,20 @@ func (c *cluster) busy() (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// cpuTimes tells a busy loop from an overloaded host, on which periodic timers alone keep a thread runnable.
+func (c *cluster) cpuTimes() string {
+	var ran, waited time.Duration
+	for _, p := range append([]*exec.Cmd{c.server}, c.components...) {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.Process.Pid))
+		for _, file := range files {
+			var running, runnable time.Duration
+			stat, _ := os.ReadFile(file) // the thread may have exited
+			if _, err := fmt.Sscan(string(stat), &running, &runnable); err == nil {
+				ran, waited = ran+running, waited+runnable
+			}
+		}
+	}
+	return fmt.Sprintf("the cluster's threads ran for %.0f s and waited %.0f s for a CPU", ran.Seconds(), waited.Seconds())
 }
