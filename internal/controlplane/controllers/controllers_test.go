@@ -706,6 +706,7 @@ func TestCustomObjectsAreCollectedToo(t *testing.T) {
 
 func TestManualEndpointsAreMirrored(t *testing.T) {
 	c := start(t)
+	grown := c.metricsGrow(map[string]float64{`endpoint_slice_mirroring_controller_changes{operation="create"}`: 1, "endpoint_slice_mirroring_controller_num_endpoint_slices": 1})
 	ctx, core := t.Context(), c.Client.CoreV1()
 	c.must(core.Endpoints(ns).Create(ctx, &v1.Endpoints{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Subsets: []v1.EndpointSubset{
 		{Addresses: []v1.EndpointAddress{{IP: "10.1.2.3"}}, Ports: []v1.EndpointPort{{Port: 80}}}}}, metav1.CreateOptions{}))
@@ -716,6 +717,7 @@ func TestManualEndpointsAreMirrored(t *testing.T) {
 		return len(list.Items)
 	}
 	c.eventually("one slice", func() bool { return mirrored() == 1 })
+	grown()
 	c.must(nil, core.Endpoints(ns).Delete(ctx, "m", metav1.DeleteOptions{}))
 	c.eventually("no slice", func() bool { return mirrored() == 0 })
 }

@@ -6,6 +6,7 @@
 //
 //	reconcile   the loop, and overlays of own writes on a stale informer cache (RecentWrites, LastWritten)
 //	wake        retries a failed key as soon as the object that it lacks changes
+//	census      gauges that count cached objects
 //	podcontrol  pod ownership, deletion order, creation and deletion
 //	replicas    logic common to ReplicaSets and ReplicationControllers
 //	podclaims   an index of pods by PersistentVolumeClaim

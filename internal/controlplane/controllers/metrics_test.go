@@ -7,6 +7,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	v2 "k8s.io/api/autoscaling/v2"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -46,4 +48,31 @@ func TestAnAutoscalerIsMeasuredUntilItIsDeleted(t *testing.T) {
 	grown()
 	c.must(nil, autoscalers.Delete(t.Context(), "web", metav1.DeleteOptions{}))
 	c.eventually("the series is gone", func() bool { return c.metrics()[desired] == 0 })
+}
+
+func TestAVolumeIsMeasuredUntilItIsDetached(t *testing.T) {
+	const inUse = `storage_count_attachable_volumes_in_use{node="n",volume_plugin="kubernetes.io/csi:d"}`
+	c := start(t)
+	wanted := c.metricsGrow(map[string]float64{
+		inUse: 1, "ephemeral_volume_controller_create_total": 1, `pv_collector_bound_pv_count{storage_class=""}`: 1,
+		`attachdetach_controller_total_volumes{plugin_name="kubernetes.io/csi:d",state="desired_state_of_world"}`: 1,
+	})
+	forced := c.metricsGrow(map[string]float64{`attach_detach_controller_attachdetach_controller_forced_detaches{reason="out-of-service"}`: 1})
+	c.kubectl("taint", "node", "n", v1.TaintNodeOutOfService+":NoSchedule")
+	modes, size := []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}, v1.ResourceList{v1.ResourceStorage: resource.MustParse("1")}
+	c.must(c.Client.CoreV1().PersistentVolumes().Create(t.Context(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: v1.PersistentVolumeSpec{
+		AccessModes: modes, Capacity: size, PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: "d", VolumeHandle: "h"}},
+	}}, metav1.CreateOptions{}))
+	claim := &v1.PersistentVolumeClaimTemplate{Spec: v1.PersistentVolumeClaimSpec{AccessModes: modes, StorageClassName: new(""), Resources: v1.VolumeResourceRequirements{Requests: size}}}
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: template("i").Spec}
+	pod.Spec.NodeName, pod.Spec.Volumes = "n", []v1.Volume{{Name: "v", VolumeSource: v1.VolumeSource{Ephemeral: &v1.EphemeralVolumeSource{VolumeClaimTemplate: claim}}}}
+	c.must(c.Client.CoreV1().Pods(ns).Create(t.Context(), pod, metav1.CreateOptions{}))
+	wanted()
+	c.eventually("an attachment", func() bool {
+		list, err := c.Client.StorageV1().VolumeAttachments().List(t.Context(), metav1.ListOptions{})
+		return err == nil && len(list.Items) == 1
+	})
+	c.must(nil, c.Client.CoreV1().Pods(ns).Delete(t.Context(), "p", *metav1.NewDeleteOptions(0)))
+	forced()
+	c.eventually("the series is gone", func() bool { return c.metrics()[inUse] == 0 })
 }

@@ -11,6 +11,10 @@ import (
 
 func TestClaimsOfPods(t *testing.T) {
 	c := start(t)
+	grown := c.metricsGrow(map[string]float64{
+		`dynamic_resource_allocation_resource_claims{admin_access="false",allocated="false",source="resource_claim_template"}`:                   1,
+		`dynamic_resource_allocation_resourceclaim_creates_total{admin_access="false",owner_api_group="",owner_api_kind="Pod",status="success"}`: 1,
+	})
 	claims := c.Client.ResourceV1().ResourceClaims(ns)
 	spec := resourceapi.ResourceClaimSpec{Devices: resourceapi.DeviceClaim{Requests: []resourceapi.DeviceRequest{{
 		Name: "one", Exactly: &resourceapi.ExactDeviceRequest{DeviceClassName: "gpu"}}}}}
@@ -29,6 +33,7 @@ func TestClaimsOfPods(t *testing.T) {
 		pod, _ = c.Client.CoreV1().Pods(ns).Get(t.Context(), long, metav1.GetOptions{})
 		return len(pod.Status.ResourceClaimStatuses) == 1
 	})
+	grown()
 	own, err := claims.Get(t.Context(), *pod.Status.ResourceClaimStatuses[0].ResourceClaimName, metav1.GetOptions{})
 	if err != nil || own.Labels["a"] != "b" || !metav1.IsControlledBy(own, pod) || !strings.Contains(own.Name, "-ow") {
 		t.Fatalf("%+v, %v", own, err)

@@ -78,6 +78,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	attachments := informer.VolumeAttachments(factory).Informer()
 	c.created = reconcile.NewRecentWrites[*storagev1.VolumeAttachment](attachments.GetIndexer().LastStoreSyncResourceVersion, nil)
 	c.memory, c.blocked = map[string]memory{}, sets.New[string]()
+	c.serveMetrics()
 	return c.loop, errors.Join(
 		podclaims.Index(informer.Pods(factory).Informer()),
 		c.loop.WatchChanges(informer.Pods(factory).Informer(), podChanged),
@@ -115,7 +116,7 @@ func (c *controller) reconcile(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	return c.act(ctx, d)
+	return c.act(ctx, v, d)
 }
 
 // confirmVolumesInUse returns an error if a node uses a volume that the cache does not show. Detaching a mounted volume
@@ -146,7 +147,7 @@ func (c *controller) remember(v view, d decision, reported sets.Set[eventKey]) {
 	}
 }
 
-func (c *controller) act(ctx context.Context, d decision) error {
+func (c *controller) act(ctx context.Context, v view, d decision) error {
 	var failed []error
 	for _, a := range d.attach {
 		created, err := c.client.StorageV1().VolumeAttachments().Create(ctx, a, metav1.CreateOptions{})
@@ -158,7 +159,9 @@ func (c *controller) act(ctx context.Context, d decision) error {
 	}
 	for _, a := range d.detach {
 		err := c.client.StorageV1().VolumeAttachments().Delete(ctx, a.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(a.UID))})
-		if err != nil && !apierrors.IsNotFound(err) {
+		if err == nil {
+			recordDetach(v, a)
+		} else if !apierrors.IsNotFound(err) {
 			failed = append(failed, fmt.Errorf("detach from %s: %w", a.Spec.NodeName, err))
 		}
 	}

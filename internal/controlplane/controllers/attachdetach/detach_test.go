@@ -2,6 +2,7 @@ package attachdetach
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -37,5 +38,13 @@ func TestAStaleNodeDoesNotDetachAMountedVolume(t *testing.T) {
 		if detached := apierrors.IsNotFound(err); detached != (inUse == nil) {
 			t.Errorf("with %v in use: detached %t, error %v", inUse, detached, result)
 		}
+	}
+}
+
+func TestARelistedPodReleasesItsPreviousNode(t *testing.T) {
+	volumes := []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+	on := func(node string) *v1.Pod { return &v1.Pod{Spec: v1.PodSpec{NodeName: node, Volumes: volumes}} }
+	if nodes := podChanged(on("a"), on("b")); !slices.Equal(nodes, []string{"a", "b"}) {
+		t.Errorf("queued %q, want both nodes", nodes)
 	}
 }

@@ -10,21 +10,20 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/podclaims"
 )
 
-// podChanged returns the node name when a pod that uses claims is created, scheduled, terminated or deleted.
-func podChanged(old, current any) []string {
+// podChanged returns the node names when a pod that uses claims is created, scheduled, terminated or deleted. A relist
+// reports a recreated pod, which may be on another node, as an update.
+func podChanged(old, current any) (nodes []string) {
 	before, had := old.(*v1.Pod)
 	now, has := current.(*v1.Pod)
-	p := now
-	if !has {
-		p = before
-	}
-	if p.Spec.NodeName == "" || len(podclaims.Keys(p)) == 0 {
+	if had && has && before.UID == now.UID && before.Spec.NodeName == now.Spec.NodeName && podclaims.Ended(before) == podclaims.Ended(now) {
 		return nil
 	}
-	if had && has && before.Spec.NodeName == now.Spec.NodeName && podclaims.Ended(before) == podclaims.Ended(now) {
-		return nil
+	for _, p := range []*v1.Pod{before, now} {
+		if p != nil && p.Spec.NodeName != "" && len(podclaims.Keys(p)) > 0 {
+			nodes = append(nodes, p.Spec.NodeName)
+		}
 	}
-	return []string{p.Spec.NodeName}
+	return slices.Compact(nodes)
 }
 
 // claimChanged returns the nodes of the pods that may be waiting for the claim.

@@ -51,6 +51,7 @@ const statusPeriod = 10 * time.Second
 
 // New returns a controller that watches claims, their pods, ResourceSlices and DeviceTaintRules.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	registerMetrics()
 	c := &controller{
 		client: client, recorder: recorder, clock: clock, pods: informer.Pods(factory).Lister(), claims: informer.ResourceClaims(factory).Lister(),
 		slices: informer.ResourceSlices(factory).Lister(), rules: informer.DeviceTaintRules(factory).Lister(), evicted: map[types.UID]*v1.Pod{},
@@ -149,6 +150,8 @@ func (c *controller) evict(ctx context.Context, pending map[types.UID]*eviction)
 			failed = append(failed, err)
 			continue
 		}
+		deletions.Inc()
+		deletionDelay.Observe(c.clock.Since(e.at()).Seconds())
 		delete(pending, uid)
 		c.evicted[uid] = e.pod
 		for rule := range e.rules {

@@ -44,6 +44,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	c := &controller{recorder: recorder, client: client, services: informer.Services(factory).Lister(), endpoints: informer.Endpoints(factory).Lister(), slicesOf: slicesOf}
 	c.created = reconcile.NewRecentWrites[*discoveryv1.EndpointSlice](sliceInformer.GetIndexer().LastStoreSyncResourceVersion, nil)
 	loop := reconcile.New("endpoint_slice_mirroring", 1, c.reconcile)
+	serveMetrics(loop, sliceInformer.GetStore())
 	return loop, errors.Join(
 		loop.Watch(informer.Services(factory).Informer(), nil),
 		loop.Watch(informer.Endpoints(factory).Informer(), nil),
@@ -97,6 +98,7 @@ func (c *controller) wanted(namespace, service string) (map[string]*discoveryv1.
 	for _, s := range e.Subsets {
 		skipped += max(0, len(s.Addresses)+len(s.NotReadyAddresses)-maxAddresses)
 	}
+	skippedAddresses.Observe(float64(skipped))
 	if skipped > 0 {
 		c.recorder.Eventf(e, v1.EventTypeWarning, "TooManyAddressesToMirror",
 			"A max of %d addresses can be mirrored to EndpointSlices per Endpoints subset. %d addresses were skipped", maxAddresses, skipped)
@@ -112,6 +114,7 @@ func (c *controller) act(ctx context.Context, key, namespace string, s step) err
 	var failed []error
 	for _, o := range s.create {
 		created, err := objects.Create(ctx, o, metav1.CreateOptions{})
+		recordChange("create", err)
 		if err == nil {
 			c.created.Created(types.UID(key), created)
 		} else if !apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
@@ -120,6 +123,7 @@ func (c *controller) act(ctx context.Context, key, namespace string, s step) err
 	}
 	for _, o := range s.update {
 		_, err := objects.Update(ctx, o, metav1.UpdateOptions{})
+		recordChange("update", err)
 		if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 			err = nil // the cache is stale; a watch event will requeue the key
 		}
@@ -127,6 +131,7 @@ func (c *controller) act(ctx context.Context, key, namespace string, s step) err
 	}
 	for _, o := range s.remove {
 		err := objects.Delete(ctx, o.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(o.UID))})
+		recordChange("delete", err)
 		if apierrors.IsNotFound(err) {
 			err = nil
 		}

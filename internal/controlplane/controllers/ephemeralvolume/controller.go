@@ -35,6 +35,7 @@ type controller struct {
 // New returns a controller that watches pods. It also watches claims, to recreate a claim that is deleted
 // while its pod exists.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
+	registerMetrics()
 	c := &controller{
 		client: client, recorder: recorder, pods: informer.Pods(factory).Lister(), index: informer.Pods(factory).Informer().GetIndexer(),
 		claims: informer.PersistentVolumeClaims(factory).Lister(),
@@ -109,6 +110,7 @@ func (c *controller) ensureClaim(ctx context.Context, p *v1.Pod, vol *v1.Volume)
 	if !apierrors.IsNotFound(err) {
 		return err
 	}
+	creations.Inc()
 	_, err = c.client.CoreV1().PersistentVolumeClaims(p.Namespace).Create(ctx, want, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) { // the cache is outdated
 		if have, err = c.client.CoreV1().PersistentVolumeClaims(p.Namespace).Get(ctx, want.Name, metav1.GetOptions{}); err == nil {
@@ -116,6 +118,7 @@ func (c *controller) ensureClaim(ctx context.Context, p *v1.Pod, vol *v1.Volume)
 		}
 	}
 	if err != nil {
+		failures.Inc()
 		return fmt.Errorf("create PVC %s: %w", want.Name, err)
 	}
 	return nil

@@ -76,7 +76,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		return err
 	})
 	c.loop, c.recycler = loop, recycler{pods: client.CoreV1().Pods(metav1.NamespaceDefault), started: map[string]recycling{}}
-	loop.RunAlongside(c.serveMetrics)
+	c.serveMetrics(loop)
 	return loop, errors.Join(
 		loop.Watch(informer.PersistentVolumeClaims(factory).Informer(), c.claimChanged),
 		loop.Watch(informer.PersistentVolumes(factory).Informer(), c.volumeChanged),

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 	library "k8s.io/dynamic-resource-allocation/resourceclaim"
+	claimmetrics "k8s.io/dynamic-resource-allocation/resourceclaim/metrics"
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
@@ -56,6 +57,8 @@ func Pods(client kubernetes.Interface, factory informer.Factory, recorder record
 	}
 	loop := reconcile.New("resourceclaim", 2, reconcile.ForEach(
 		func(namespace, name string) (*v1.Pod, error) { return c.pods.Pods(namespace).Get(name) }, c.reconcile))
+	claimmetrics.RegisterMetrics()
+	loop.RunAlongside(claimCount.Serve(c.countClaims))
 	usersOf, err := informer.Index(pods.Informer(), "resourceclaim", claimKeys)
 	return loop, errors.Join(
 		err,
@@ -176,8 +179,10 @@ func (c *podController) ensureClaim(ctx context.Context, p *v1.Pod, reference *v
 	}
 	claim, err := c.client.ResourceV1().ResourceClaims(p.Namespace).Create(ctx, claimFor(p, reference.Name, template), metav1.CreateOptions{})
 	if err != nil {
+		recordCreation(template.Spec.Spec, "failure")
 		return nil, fmt.Errorf("create ResourceClaim: %w", err)
 	}
+	recordCreation(template.Spec.Spec, "success")
 	c.created.Created(p.UID, claim)
 	return claim, nil
 }
