@@ -159,7 +159,9 @@ func (c *controller) reconcile(ctx context.Context, set *appsv1.StatefulSet) err
 	}
 	recordMetrics(set, s.unavailable)
 	surplus := revision.Surplus(others, set.Spec.RevisionHistoryLimit, func(r *appsv1.ControllerRevision) bool { return lives[r.Name] })
-	err = c.act(ctx, set, pods, &s)
+	if err = c.act(ctx, set, pods, s); err != nil {
+		s.status.CurrentReplicas += s.subtracted
+	}
 	return errors.Join(err, c.revisions.Remove(ctx, set, surplus), c.writeStatus(ctx, set, s.status))
 }
 
@@ -189,7 +191,7 @@ func (c *controller) writeStatus(ctx context.Context, set *appsv1.StatefulSet, s
 }
 
 // act applies the planned actions. It creates claims first, because pods depend on them.
-func (c *controller) act(ctx context.Context, set *appsv1.StatefulSet, pods []*v1.Pod, s *step) error {
+func (c *controller) act(ctx context.Context, set *appsv1.StatefulSet, pods []*v1.Pod, s step) error {
 	if s.recheck > 0 {
 		c.loop.AddAfter(set.Namespace+"/"+set.Name, s.recheck)
 	}

@@ -54,9 +54,8 @@ func TestPodsAndClaimsStayWhileCreationsFail(t *testing.T) {
 		c.settle()
 		controller, client := frozenController(t, c.set)
 		change(c)
-		s := plan(c.snapshot)
-		if err := controller.act(t.Context(), c.set, c.pods, &s); err == nil || len(client.Actions()) != 1 || s.status.CurrentReplicas != 1 {
-			t.Errorf("%s: error %v, status %+v, requests %v; want only the denied creation", name, err, s.status, client.Actions())
+		if err := controller.act(t.Context(), c.set, c.pods, plan(c.snapshot)); err == nil || len(client.Actions()) != 1 {
+			t.Errorf("%s: error %v, requests %v; want only the denied creation", name, err, client.Actions())
 		}
 	}
 }

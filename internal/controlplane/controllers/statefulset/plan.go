@@ -39,20 +39,14 @@ type step struct {
 	condemned      []*v1.Pod // surplus pods, whose claims must follow it before they are removed
 	unavailable    int       // replicas that are missing or unavailable
 	status         appsv1.StatefulSetStatus
+	subtracted     int32 // outdated pods that status.currentReplicas already counts as removed
 	recheck        time.Duration
 }
 
 // afterFailedCreation postpones the scale-down, and the update of running pods, because nothing would replace them.
 func (s *step) afterFailedCreation() {
 	s.remove = slices.DeleteFunc(s.remove, func(p *v1.Pod) bool {
-		if slices.Contains(s.condemned, p) {
-			return true
-		}
-		stays := !podcontrol.IsTerminal(p) && runsContainer(p)
-		if stays && revisionOf(p) == s.status.CurrentRevision {
-			s.status.CurrentReplicas++ // deleteOutdated has subtracted it
-		}
-		return stays
+		return slices.Contains(s.condemned, p) || !podcontrol.IsTerminal(p) && runsContainer(p)
 	})
 	s.condemned = nil
 }
@@ -337,6 +331,7 @@ func (w *planner) deleteOutdated(p *v1.Pod) {
 	w.remove(p)
 	if w.removed[p] && revisionOf(p) == w.current.name {
 		w.step.status.CurrentReplicas--
+		w.step.subtracted++
 	}
 }
 
