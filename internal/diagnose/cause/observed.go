@@ -71,7 +71,7 @@ func (e *engine) withObserved(r explain.Report, own []finding, named bool) []fin
 		case w.weight == unrelated, w.weight == possible && all[0].weight > possible:
 			f.Severity, f.Because = explain.Info, lines(f.Because, "this is harmless if the application does not depend on it")
 			notes = append(notes, f)
-		case w.weight == possible, w.symptom.Subject == all[0].symptom.Subject && (w.weight < all[0].weight || w.line < all[0].line):
+		case w.weight == possible, w.symptom.Subject == all[0].symptom.Subject && (w.weight < all[0].weight || w.line < all[0].line || w.common && !all[0].common):
 			f.Severity, f.Because = explain.Warning, lines(f.Because, "this may be unrelated to the pod's failure")
 			doubts = append(doubts, f)
 		default:

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/proa-project/proa/internal/kube/observation"
 )
 
 var (
@@ -13,6 +15,11 @@ var (
 	localFailureInLog = regexp.MustCompile(`(?i)no such file|syntax ?error|not set|is required|must be set|missing (required|env|config)|` +
 		`(unknown|invalid|unrecognized) (flag|option|directive|config)|read-only file|no space left|already in use|out ?of ?memory|no module named|cannot find module|` +
 		`authentication failed|sh: .*: not found`)
+	// bugInLog matches a programming error, which a stack trace may follow.
+	bugInLog = regexp.MustCompile(`(?i)out of (range|bounds)|nil pointer|NullPointer|segmentation fault|divi\w+ by zero|\b(Key|Name|Reference|Assertion)Error`)
+	// remoteFailureInLog matches a report of an unavailable dependency that need not name it.
+	remoteFailureInLog = regexp.MustCompile(`(?i)(not|n't|unable to|failed to|error) (connect|reach)|connect\w* .*(failed|error)|unreachable|unavailable|waiting for|retrying`)
+	addressInLog       = regexp.MustCompile(`localhost|\d+(\.\d+){3}`)
 )
 
 // weighLog compares a suspect with a container's last log lines. It also returns the last line that reports the suspect,
@@ -28,10 +35,18 @@ func weighLog(s suspect, log []string) (w weight, line int) {
 		return possible, 0
 	case line > 0:
 		return confirmed, line
+	case slices.ContainsFunc(log, bugInLog.MatchString):
+		return possible, 0
+	case s.seen.Kind == observation.Unresolved && slices.ContainsFunc(log[max(0, len(log)-2):], suggestsLookup):
+		return probable, 0
 	case s.common && (len(log) > 0 || s.seen.Container != ""):
 		return possible, 0
 	}
 	return probable, 0
+}
+
+func suggestsLookup(line string) bool {
+	return (lookupFailed.MatchString(line) || remoteFailureInLog.MatchString(line)) && !addressInLog.MatchString(line)
 }
 
 // hasWord reports whether text contains word, in any case, and not as a part of a longer name or number.

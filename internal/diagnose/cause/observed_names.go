@@ -77,7 +77,7 @@ func (e *engine) unresolved(p *v1.Pod, seen observation.Observation, domain stri
 	case n.inCluster:
 		s.common, s.Because, s.Remedy = true, n.absence(), "create the Service, or correct the name"
 	case seen.ServerFailure:
-		s.common, s.Because, s.Remedy = true, "the name is outside the cluster, and the upstream DNS servers failed to answer", "check the name, and that the node itself can resolve it"
+		s.common, s.Because, s.Remedy = true, "the name is outside the cluster, and the upstream DNS servers failed to answer", "check the name, that the node itself can resolve it, and any forward rule in "+corefileName
 	default:
 		s.common, s.Because, s.Remedy = true, "it is not the name of a Service, and the upstream DNS servers have no address for it", "correct the name"
 	}
@@ -105,12 +105,26 @@ func (e *engine) unresolvedService(s *suspect, p *v1.Pod, n dnsName, service *v1
 	case service.Spec.ClusterIP == v1.ClusterIPNone && e.lacksEndpoint(service, func(*discoveryv1.EndpointSlice, discoveryv1.Endpoint) bool { return true }):
 		s.Because = ref + " is headless, so its name resolves only while it has ready pods"
 		e.blameService(s, p, service)
-	case service.Spec.ClusterIP != v1.ClusterIPNone && !strings.HasSuffix(seen.Name, full) && seen.Last.Sub(created(service)) > propagation:
-		s.common, s.Because, s.Remedy = true, ref+" exists, but the application's resolver did not try the search domains of /etc/resolv.conf", "use the name "+full
-	default:
+	case service.Spec.ClusterIP == v1.ClusterIPNone || seen.Last.Sub(lastWrite(service)) <= propagation:
 		return nil
+	case seen.Searched || strings.HasSuffix(seen.Name, full):
+		s.Because, s.Remedy = ref+" exists, but the cluster DNS returned no address for it", "check that "+corefileName+" passes "+full+" to the kubernetes plugin, and the pod's dnsConfig"
+	default:
+		s.common, s.Because, s.Remedy = true, ref+" exists, but the application's resolver did not try the search domains of /etc/resolv.conf", "use the name "+full
 	}
 	return s
+}
+
+const corefileName = "the Corefile (configmap/coredns in kube-system)"
+
+func lastWrite(o Resource) time.Time {
+	last := created(o)
+	for _, entry := range o.GetManagedFields() {
+		if entry.Time != nil && entry.Time.After(last) {
+			last = entry.Time.Time
+		}
+	}
+	return last
 }
 
 // unresolvedHost explains the name of one pod of a Service.
@@ -128,6 +142,9 @@ func (e *engine) unresolvedHost(s *suspect, p *v1.Pod, host string, service *v1.
 	case hosts[0].Spec.Subdomain != service.Name || hosts[0].Spec.Hostname == "":
 		s.Because = fmt.Sprintf("%s has the hostname %q and the subdomain %q, so it has no name in %s", refOf(hosts[0]), hosts[0].Spec.Hostname, hosts[0].Spec.Subdomain, ref)
 		s.Remedy = "recreate its StatefulSet with serviceName " + service.Name + ", or set the pod's hostname and subdomain"
+		if own, _ := services.get(e, service.Namespace, hosts[0].Spec.Subdomain); own != nil && hosts[0].Spec.Hostname != "" && serves(own, hosts[0]) {
+			s.Remedy = "use the name " + dnsName{host: host}.in(own) + "; otherwise, " + s.Remedy
+		}
 	default:
 		s.Because = fmt.Sprintf("%s has a name in %s only while it is a ready endpoint", refOf(hosts[0]), ref)
 		e.blameService(s, p, service)

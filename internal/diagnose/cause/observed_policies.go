@@ -77,7 +77,7 @@ func addMissingRules(s *suspect, policies []*networkingv1.NetworkPolicy, c polic
 		}
 		s.Because = lines(s.Because, fmt.Sprintf("NetworkPolicy %s isolates pod %s, and no %s rule allows this connection", explain.Enumerate(d.Policies), subject.Pod.Name, d.Direction))
 		peer, text := peerFor(other, subject.Pod.Namespace)
-		rules = append(rules, fmt.Sprintf("an %s rule for port %d %s %s", d.Direction, c.Port.Number, towards, text))
+		rules = append(rules, fmt.Sprintf("an %s rule for port %s %s %s", d.Direction, describePorts(ports), towards, text))
 		// Narrow the selector of a policy that already applies, so that the new one isolates no further pods.
 		i := slices.IndexFunc(policies, func(n *networkingv1.NetworkPolicy) bool { return n.Namespace+"/"+n.Name == d.Policies[0] })
 		spec := networkingv1.NetworkPolicySpec{PodSelector: policies[i].Spec.PodSelector}
@@ -97,6 +97,15 @@ func addMissingRules(s *suspect, policies []*networkingv1.NetworkPolicy, c polic
 	if s.Remedy = "if the connection should be allowed, add " + strings.Join(rules, ", and "); len(proposals) == len(rules) {
 		s.Manifest = manifestOf(proposals...)
 	}
+}
+
+// describePorts returns the number that the ports share, and their protocols unless that is only the default.
+func describePorts(ports []networkingv1.NetworkPolicyPort) string {
+	var protocols []string
+	for _, p := range ports {
+		protocols = append(protocols, string(*p.Protocol))
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%s (%s)", ports[0].Port, strings.Join(protocols, " and ")), " (TCP)")
 }
 
 // peerFor returns the peers of a rule in the given namespace that match p, and their description. It returns no peers for

@@ -25,6 +25,9 @@ import (
 func (e *engine) deniedRequests(r explain.Report, denied []observation.Observation) (all []suspect) {
 	var reported, others []observation.Observation
 	for _, seen := range denied {
+		if seen.Request.ServiceAccount != cmp.Or(r.Pod.Spec.ServiceAccountName, "default") { // any pod can take a Job's label
+			continue
+		}
 		if slices.ContainsFunc(slices.Collect(maps.Values(r.Logs)), func(log []string) bool {
 			w, _ := weighLog(suspect{clues: []string{seen.Request.Resource + seen.Request.Path}}, log)
 			return w == confirmed
@@ -130,6 +133,7 @@ func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) 
 
 // nearBinding describes a binding that seems meant to allow a request, if there is one, and how to make it do so.
 func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
+	var bound []string
 	check := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) {
 		for _, s := range subjects {
 			s.Namespace = cmp.Or(s.Namespace, b.GetNamespace())
@@ -144,6 +148,8 @@ func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Re
 				remedy = "create that role, or recreate the binding with the right roleRef"
 			case s == account && covers && !inScope:
 				because = fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace())
+			case s == account && !covers:
+				bound = append(bound, strings.ToLower(role.Kind)+"/"+role.Name)
 			case s != account && covers && inScope:
 				because = fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), s.Namespace, s.Name)
 				remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
@@ -157,6 +163,9 @@ func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Re
 		if !strings.HasPrefix(b.Name, "system:") {
 			check(b, b.RoleRef, b.Subjects)
 		}
+	}
+	if because == "" && len(bound) > 0 {
+		because = "it is bound to " + explain.Enumerate(bound)
 	}
 	return because, remedy
 }

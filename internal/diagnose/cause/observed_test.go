@@ -18,7 +18,7 @@ import (
 func TestObservationsAreEvidence(t *testing.T) {
 	const (
 		app = `{apiVersion: v1, kind: Pod, metadata: {name: app, namespace: shop, labels: {app: a, pod-template-hash: x}},
-			spec: {containers: [{name: c, resources: {limits: {cpu: 50m}}}]}, status: %s}`
+			spec: {serviceAccountName: sa, containers: [{name: c, resources: {limits: {cpu: 50m}}}]}, status: %s}`
 		crashed = `{phase: Failed, containerStatuses: [{name: c, state: {terminated: {exitCode: 1, startedAt: "2030-01-01T11:59:00Z", finishedAt: "2030-01-01T12:00:00Z"}}}]}`
 		ready   = `{phase: Running, conditions: [{type: Ready, status: "True"}]}`
 		service = `{apiVersion: v1, kind: Service, metadata: {name: redis, namespace: %s, creationTimestamp: "2030-01-01T12:00:00Z"}, spec: {clusterIPs: [10.43.0.5], ports: [{port: 80, protocol: TCP}]}}`
@@ -47,6 +47,11 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"a healthy pod gets a note":   {status: ready, seen: name("redis"), want: `^info NameNotResolved`},
 		"an earlier run is no cause":  {status: crashed, seen: name("redis"), age: time.Hour, want: `^error Crash.*info NameNotResolved`},
 		"the log has another cause":   {status: crashed, seen: name("redis"), log: "bad address redis\nTOKEN is not set", want: `^error Crash.*warning NameNotResolved`},
+		"a vague log":                 {status: crashed, seen: name("redis"), log: "cannot reach the cache", want: `^error NameNotResolved`},
+		"a log about an address":      {status: crashed, seen: name("redis"), log: "cannot connect to localhost", want: `^error Crash`},
+		"a bug in the application":    {status: crashed, seen: request("nodes"), log: "panic: index out of range\na\nb\nc", want: `^error Crash`},
+		"another account's request":   {status: crashed, seen: observation.Failure{Kind: observation.Forbidden, Request: observation.Request{ServiceAccount: "other"}}, never: `APIRequestDenied`},
+		"a Corefile hides a Service":  {status: crashed, seen: observation.Failure{Kind: observation.Unresolved, Name: "redis", Searched: true}, age: -time.Minute, objects: []string{here}, want: `Corefile`, never: `did not try`},
 		"a created Service":           {status: crashed, seen: name("redis"), objects: []string{here}, never: `NameNotResolved`},
 		"a public name is no Service": {status: crashed, seen: name("redis.io"), objects: []string{elsewhere}, want: `upstream DNS`, never: `redis.data`},
 		"unreadable is not absent":    {status: crashed, seen: name("redis"), forbidden: "Service", want: `could not be read`, never: `create the Service`},

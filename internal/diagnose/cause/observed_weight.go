@@ -29,6 +29,13 @@ type weighed struct {
 	line    int // the last log line that reports it, counted from 1
 }
 
+func (s suspect) commonness() int {
+	if s.common {
+		return 1
+	}
+	return 0
+}
+
 // weighAll pairs each suspect with the symptom that it explains best, and returns the most convincing first.
 func (e *engine) weighAll(r explain.Report, own []finding) (all []weighed) {
 	for _, s := range e.suspects(r) {
@@ -40,7 +47,9 @@ func (e *engine) weighAll(r explain.Report, own []finding) (all []weighed) {
 		}
 		all = append(all, best)
 	}
-	slices.SortStableFunc(all, func(a, b weighed) int { return cmp.Or(int(b.weight-a.weight), b.line-a.line) })
+	slices.SortStableFunc(all, func(a, b weighed) int {
+		return cmp.Or(int(b.weight-a.weight), b.line-a.line, a.commonness()-b.commonness())
+	})
 	return all
 }
 

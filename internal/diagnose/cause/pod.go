@@ -226,7 +226,7 @@ func (e *engine) surroundings(p *v1.Pod, own []finding) []finding {
 		return nil
 	}
 	log := strings.Join(own[i].Log, "\n")
-	return slices.Concat(e.resolverMistake(p, log), e.dnsBlockedFor(p, log), e.misspeltKeys(p, own[i].Subject, log), e.staleSources(p, own[i].Severity))
+	return slices.Concat(e.resolverMistake(p, log), e.dnsBlockedFor(p, log), e.refusingServices(p, log), e.misspeltKeys(p, own[i].Subject, log), e.staleSources(p, own[i].Severity))
 }
 
 // blockers returns the problems of a pod's node and claims.

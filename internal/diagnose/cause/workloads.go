@@ -3,6 +3,7 @@ package cause
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -167,6 +168,9 @@ func (e *engine) outdatedPods(s *appsv1.StatefulSet) (found []finding) {
 	return found
 }
 
+// hardwareLabel matches the node labels with which device plugins run only where their hardware is.
+var hardwareLabel = regexp.MustCompile(`(nvidia\.com|amd\.com|intel\.com|feature\.node\.kubernetes\.io)/`)
+
 func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
 	if d.Status.DesiredNumberScheduled > 0 {
 		return e.scheduledDaemonSet(d)
@@ -178,6 +182,8 @@ func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
 	// Helm charts often include a DaemonSet for Windows nodes, so do not warn that it has no pods.
 	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows):
 		f.Severity, f.Because = explain.Info, "it is for Windows nodes"
+	case known && len(eligible) == 0 && hardwareLabel.MatchString(e.unmatchedNodes(spec)):
+		f.Severity, f.Because = explain.Info, e.unmatchedNodes(spec)
 	case known && len(eligible) == 0:
 		f.Severity, f.Because, f.Remedy = explain.Warning, e.unmatchedNodes(spec), labelANode
 	case taints != "":

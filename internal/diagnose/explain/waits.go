@@ -2,6 +2,8 @@ package explain
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,10 +92,21 @@ func (a *Report) waiting(w control.Wait) Finding {
 	default:
 		f.Reason, f.Severity = Waiting, Progress
 		if w.Reason == podwait.InitContainer && status.State.Running != nil {
-			f.Reason, f.What, f.Severity = InitRunning, "is an init container that has not finished", After(Patience, w.Since, a.Now, Warning)
+			f.Reason, f.What, f.Severity = InitRunning, "is an init container that has not finished", After(a.initGrace(w.Subject), w.Since, a.Now, Warning)
 		}
 	}
 	return f
+}
+
+var stalledInLog = regexp.MustCompile(`(?i)wait|retry|error|fail|refused|denied|unable|not |n't |timed out|bad address`)
+
+// initGrace returns how long an init container may run. Migrations and downloads take a while, so it gets longer unless
+// it serves a port or logs that it is stuck.
+func (a *Report) initGrace(name string) time.Duration {
+	if c, log := container(a.Pod, name), a.Logs[name]; c != nil && len(a.ownSockets(c)) > 0 || slices.ContainsFunc(log[max(0, len(log)-2):], stalledInLog.MatchString) {
+		return Patience
+	}
+	return 2 * time.Minute
 }
 
 // status returns a container's status, which is empty if there is none.

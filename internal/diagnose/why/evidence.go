@@ -21,8 +21,9 @@ import (
 // Size limits for the log excerpt in a finding.
 const (
 	logLines     = 10
+	logLinesRead = 200 // an error can precede a long stack trace
 	logLineBytes = 400
-	logBytes     = 1 << 20
+	logBytes     = 4 << 20
 )
 
 // addEvidence adds the pod's listening sockets, its logs and its node's images to the report, ignoring errors. If api
@@ -50,7 +51,7 @@ func addEvidence(ctx context.Context, cluster *connect.Cluster, api kubernetes.I
 	}
 	report.Logs = map[string][]string{}
 	for container, previous := range explain.WantedLogs(p, report.Now) {
-		options := &v1.PodLogOptions{Container: container, Previous: previous, TailLines: new(int64(logLines)), LimitBytes: new(int64(logBytes))}
+		options := &v1.PodLogOptions{Container: container, Previous: previous, TailLines: new(int64(logLinesRead)), LimitBytes: new(int64(logBytes))}
 		if log, err := api.CoreV1().Pods(p.Namespace).GetLogs(p.Name, options).DoRaw(ctx); err == nil {
 			report.Logs[container] = splitLog(string(log))
 		}
@@ -60,11 +61,16 @@ func addEvidence(ctx context.Context, cluster *connect.Cluster, api kubernetes.I
 // colors matches ANSI color sequences, which are stripped from logs. Other control sequences are escaped when printed.
 var colors = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
+// stackFrame matches a frame in a stack trace of Java, .NET, Node.js or Ruby.
+var stackFrame = regexp.MustCompile(`^\s+(at |from |\.\.\. \d+ )`)
+
+// splitLog returns the last lines of a log, with only the first frame of each stack trace.
 func splitLog(log string) (lines []string) {
 	for line := range strings.Lines(colors.ReplaceAllString(log, "")) {
-		if line = strings.TrimRight(line, " \r\n"); line != "" {
+		inTrace := len(lines) > 0 && stackFrame.MatchString(lines[len(lines)-1]) && stackFrame.MatchString(line)
+		if line = strings.TrimRight(line, " \r\n"); line != "" && !inTrace {
 			lines = append(lines, printable.Truncate(line, logLineBytes))
 		}
 	}
-	return lines
+	return lines[max(0, len(lines)-logLines):]
 }

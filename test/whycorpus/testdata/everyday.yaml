@@ -1,4 +1,4 @@
-# Everyday setups that were drafted without reading the rules. They are model-labelled.
+# Everyday setups. The causes are model-labelled. Case in case.go describes the fields.
 shared:
 - &app {app: app}
 - &quick {terminationGracePeriodSeconds: 0}
@@ -270,3 +270,40 @@ cases:
 - name: job-with-proxy
   objects:
   - {<<: *job, spec: {backoffLimit: 0, template: {spec: {<<: *quick, restartPolicy: Never, initContainers: [{<<: *httpd, name: proxy, restartPolicy: Always}], containers: [{<<: *curl, args: ['sleep 3'], envFrom: [{configMapRef: {name: extra, optional: true}}]}]}}}}
+
+# Logs that do not name the failure, and near misses
+- name: vague-log
+  objects:
+  - {<<: *deployment, spec: {selector: {matchLabels: *app}, template: {metadata: {labels: *app}, spec: {<<: *quick, containers: [{<<: *curl, args: ['curl -s -m 3 clickhouse || { echo "FATAL: cannot reach the database"; exit 1; }; exec sleep 9999']}]}}}}
+  cause: 'no Service "clickhouse"'
+  advice: 'create the Service'
+- name: stack-trace
+  objects:
+  - {<<: *deployment, spec: {selector: {matchLabels: *app}, template: {metadata: {labels: *app}, spec: {<<: *quick, containers: [{<<: *curl, args: ['nc zookeeper 2181; for i in `seq 30`; do echo "    at org.shop.Pool.open(Pool.java:$i)"; done; exit 1']}]}}}}
+  cause: 'no Service "zookeeper"'
+  advice: 'create the Service'
+- name: unrelated-panic
+  objects:
+  - {<<: *pod, spec: {<<: *quick, containers: [{<<: *curl, args: ['$(API)/api/v1/nodes >/dev/null 2>&1; echo "panic: runtime error: index out of range"; echo goroutine 1; echo main.main; echo main.go:7; exit 2']}]}}
+  cause: '^pod/app app [^"]*exit code 2'
+  advice: '.*'
+- name: role-in-wrong-group
+  objects:
+  - *account
+  - {<<: *role, rules: [{apiGroups: [""], resources: [deployments], verbs: [list]}]}
+  - {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: reader}, roleRef: {kind: Role, name: reader}, subjects: [{kind: ServiceAccount, name: operator}]}
+  - {<<: *deployment, spec: {selector: {matchLabels: *app}, template: {metadata: {labels: *app}, spec: {<<: *quick, serviceAccountName: operator, containers: [{<<: *curl, args: ['$(API)/apis/apps/v1/namespaces/NAMESPACE/deployments && exec sleep 9999']}]}}}}
+  cause: 'list deployments.apps.*role/reader'
+  advice: 'apply this role'
+  apply: true
+- name: client-of-wrong-target
+  objects:
+  - *backend
+  - {<<: *service, metadata: {name: thumbnails}, spec: {<<: *toBackend, ports: [{port: 80}]}}
+  - {<<: *pod, spec: {<<: *quick, containers: [{<<: *curl, args: ['nc thumbnails 80']}]}}
+  cause: 'service/thumbnails.*8080'
+  advice: 'targetPort'
+  ask: app
+- name: long-migration
+  objects:
+  - {<<: *pod, spec: {<<: *quick, initContainers: [{<<: *curl, args: ['echo migrating; sleep 25'], name: migrate}], containers: [*idle]}}

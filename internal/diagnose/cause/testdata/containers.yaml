@@ -77,3 +77,13 @@ another user:
   objects: [{<<: *crashed, spec: {<<: *spec, containers: [{name: c, securityContext: {runAsUser: 7}}]}}, *node]
   log: 'open /a: permission denied'
   want: ['error .*-> it runs as user 7']
+an init container at work:
+  objects: &initializing [{<<: *pod, spec: {<<: *spec, initContainers: [*c], containers: [{name: app}]}, status: {phase: Pending, initContainerStatuses: [{name: c, state: *runs}]}}, *node]
+  node: &awaitsInit {waits: [{subject: c, reason: InitContainer, since: "2030-01-01T11:59:00Z"}]}
+  log: 'migrating'
+  want: ['progress pod/p is an init container']
+an init container that waits:
+  objects: *initializing
+  node: *awaitsInit
+  log: 'waiting for db'
+  want: ['warning pod/p is an init container']

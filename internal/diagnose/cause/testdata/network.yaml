@@ -77,3 +77,8 @@ the only clients do not exist:
 optional clients do not exist:
   objects: [{<<: *policy, spec: {ingress: [*monitoring, {from: [{podSelector: {}}]}]}}, *pod]
   want: ['info .*no namespace matches']
+a client of a Service with a closed port:
+  objects: [{<<: *crashed, metadata: {name: client}}, *pod, *service, *node]
+  log: 'dial s:80: connection refused'
+  sockets: {p: ["127.0.0.1:8080"]}
+  want: ['error service/s .*0.0.0.0:8080', 'error pod/client']
