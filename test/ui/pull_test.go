@@ -13,6 +13,9 @@ import (
 	"testing/fstest"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 	"github.com/proa-project/proa/pkg/proatest"
@@ -32,6 +35,11 @@ func checkPullProgress(p page, cluster *proatest.Cluster, binary string) {
 		if err != nil || !strings.Contains(string(out), "%)") {
 			p.Errorf("proa %s shows no progress: %v\n%s", command, err, out)
 		}
+	}
+	// The pull completes when this test ends, and the pod would then become another test's finding.
+	pods := kubernetes.NewForConfigOrDie(cluster.Config()).CoreV1().Pods(cluster.Namespace())
+	if err := pods.Delete(p.Context(), "slow", *metav1.NewDeleteOptions(0)); err != nil {
+		p.Fatal(err)
 	}
 }
 

@@ -3,6 +3,7 @@ package ui
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -160,7 +161,7 @@ func (p page) filter(text string) {
 }
 
 func TestPage(t *testing.T) {
-	binary, err := filepath.Abs("../../bin/proa")
+	binary, err := filepath.Abs(cmp.Or(os.Getenv("PROA_BIN"), "../../bin/proa"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +247,7 @@ func TestPage(t *testing.T) {
 		p := page{t, ctx}
 		createPods(t, cluster, 5000)
 		p.filter("")
-		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5005'")
+		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5004'")
 		p.see("document.querySelectorAll('[aria-label=Pods] .rows .row').length < 100")
 		p.nextDiagnosis()
 		// The crash, the pending pod, the service account and the ingress controller. Gated pods do not count.

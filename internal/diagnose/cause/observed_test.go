@@ -103,3 +103,10 @@ func diagnoseReport(t *testing.T, report *explain.Report, manifests []string, fo
 	}
 	return found
 }
+
+func TestAHealthyPodHasAnEmptyListOfFindings(t *testing.T) {
+	p := parse(t, `{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {nodeName: one}, status: {conditions: [{type: Ready, status: "True"}]}}`).(*v1.Pod)
+	if found := diagnoseReport(t, &explain.Report{Pod: p, Evidence: explain.Evidence{StatusOnly: true}}, nil, ""); found == nil || len(found) > 0 {
+		t.Errorf("%#v", found)
+	}
+}

@@ -18,12 +18,12 @@ import (
 )
 
 // Pod diagnoses one pod. It returns the problems of the pod's node and claims first, followed by the problems of the
-// pod itself.
+// pod itself. The result is never nil, because clients of its JSON expect a list.
 func Pod(s *Snapshot, report *explain.Report) ([]explain.Finding, Needs) {
 	e := newEngine(s)
 	own := e.ownFindings(*report)
 	if healthy(report.Pod, s.Now) {
-		return e.withObserved(*report, append(own, e.podNotes(report.Pod)...), true), e.needs
+		return append([]finding{}, e.withObserved(*report, append(own, e.podNotes(report.Pod)...), true)...), e.needs
 	}
 	for i := range own {
 		if root, found := e.missingSource(report.Pod, own[i]); found {

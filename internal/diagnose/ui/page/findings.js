@@ -71,7 +71,7 @@ function effects(affects = [], examined) {
 }
 
 function times(f, now) {
-  const left = f.until && duration(Date.parse(f.until) - now);
+  const left = f.until && duration(Math.max(Date.parse(f.until) - now, 1000));
   if (left && f.severity === 'error') return 'back-off, next attempt in ' + left;
   return [left && left + ' left', f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since)) + ' ago'].filter(Boolean).join(', ');
 }
