@@ -45,8 +45,8 @@ func (a *archive) imageArchive(path string) error {
 	return a.copy(&tar.Header{Name: filepath.Join(archivesName, info.Name()), Mode: 0o600, Size: info.Size(), ModTime: info.ModTime()}, io.LimitReader(f, info.Size()))
 }
 
-// keepImageArchives unstages the backup's archives unless the directory is lost. Its own may be newer, or on another disk.
-func keepImageArchives(l layout.Layout) error {
+// KeepImageArchives unstages the backup's archives unless the directory is lost. Its own may be newer, or on another disk.
+func KeepImageArchives(l layout.Layout) error {
 	if isLost(l.ImageArchives()) {
 		return nil
 	}

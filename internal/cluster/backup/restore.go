@@ -114,7 +114,7 @@ func stage(ctx context.Context, c RestoreConfig) (Info, error) {
 		c.Progress("Restoring etcd")
 		err = errors.Join(c.Database(snapshot, filepath.Join(staging, "etcd")), os.Remove(snapshot))
 	}
-	return info, errors.Join(err, keepImageArchives(c.Layout), stageFlags(info.Flags, c.Layout, Staging(c.Layout)), ctx.Err())
+	return info, errors.Join(err, KeepImageArchives(c.Layout), stageFlags(info.Flags, c.Layout, Staging(c.Layout)), ctx.Err())
 }
 
 // fits returns an error if the backup is of a newer format, or if the directory holds another

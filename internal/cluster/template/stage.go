@@ -108,6 +108,7 @@ func stageSettings(c config.Config, staging layout.Layout) error {
 			err = errors.Join(err, os.Remove(filepath.Join(staging.Data, e.Name())))
 		}
 	}
+	err = errors.Join(err, backup.KeepImageArchives(c.Layout))
 	// Drop the credential provider configuration if its binaries are missing, or the node would fail to start.
 	if !fspath.Exists(staging.CredentialProviderBinDir()) && c.Node.CredentialProviderDir == "" {
 		err = errors.Join(err, fspath.RemoveIfExists(staging.CredentialProviders()))
