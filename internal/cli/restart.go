@@ -34,7 +34,7 @@ command after an upgrade or a change to one of those files.`,
 				return restartRootless(cmd.Context(), cmd.ErrOrStderr(), l)
 			}
 			layout.ResetUmask()
-			if err := checkRestart(cmd.Context(), l); err != nil {
+			if err := checkRestart(cmd.Context(), cmd.ErrOrStderr(), l); err != nil {
 				return err
 			}
 			if err := prepareRuntime(cmd.Context(), cmd.ErrOrStderr(), config.Config{Layout: l}); err != nil {

@@ -17,6 +17,7 @@ import (
 // likeUp extends a foreground server with what `proa up` does around a background one.
 func (r request) likeUp(progress io.Writer, run config.RunFunc) config.RunFunc {
 	return func(ctx context.Context, c config.Config, hooks config.Hooks) error {
+		reportUnused(progress, c)
 		var completing sync.WaitGroup
 		defer completing.Wait()
 		ctx, cancel := context.WithCancel(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -155,15 +156,23 @@ func checkControlPlane(ctx context.Context, c config.Config) error {
 		c.CheckKubernetes(),
 		apiserver.CheckEncryptionFile(ctx, encryption),
 		apiserver.CheckAuthenticationFile(config.FileOrDefault(c.Authentication, c.Layout.Authentication())),
-		apiserver.Audit{PolicyFile: config.FileOrDefault(c.Audit.PolicyFile, c.Layout.AuditPolicy()), LogFile: c.Audit.LogFile, WebhookFile: c.Audit.WebhookFile}.Check(),
-		errorOf(admit.Load(admit.Options{Enable: c.Admission.Enable, Disable: c.Admission.Disable, ConfigFile: c.Admission.File})),
+		checkAudit(c),
+		errorOf(loadAdmission(c)),
 		errorOf(profile.Load(c.SchedulerConfig)),
 		errorOf(etcdmember.External(c.Etcd)),
 	)
 }
 
+func checkAudit(c config.Config) error {
+	policy := config.FileOrDefault(c.Audit.PolicyFile, c.Layout.AuditPolicy())
+	if policy == "" && c.Layout.HoldsCluster() { // files that the server does not open must not keep it down
+		return nil
+	}
+	return apiserver.Audit{PolicyFile: policy, LogFile: c.Audit.LogFile, WebhookFile: c.Audit.WebhookFile}.Check()
+}
+
 // checkRestart returns an error if the running server would not start again, as after a mistake in one of its files.
-func checkRestart(ctx context.Context, l layout.Layout) error {
+func checkRestart(ctx context.Context, warnings io.Writer, l layout.Layout) error {
 	pid := host.Owner(l)
 	if pid == 0 {
 		return nil
@@ -178,5 +187,6 @@ func checkRestart(ctx context.Context, l layout.Layout) error {
 	if err != nil {
 		return fmt.Errorf("the server was left running, because it would fail to start again: %w", err)
 	}
+	reportUnused(warnings, config.Config{Settings: s, Layout: l})
 	return nil
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"errors"
+	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -66,6 +67,28 @@ func TestTheSchemaHasEveryFieldOfARegistry(t *testing.T) {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if name != "" && !strings.Contains(string(schema.Properties[settings.RegistriesKey]), `"`+name+`":`) {
 			t.Errorf("the schema lacks %s", name)
+		}
+	}
+}
+
+func TestSettingsWithoutEffectAreNamed(t *testing.T) {
+	const scheduler = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+	for _, c := range [][3]string{
+		{"--scheduler-config", scheduler, ""},
+		{"--scheduler-config", scheduler + "leaderElection: {leaderElect: false}\nparallelism: 4", "leaderElection, parallelism"},
+		{"--scheduler-config", scheduler + "profiles: [{schedulerName: a}]", "stay Pending"},
+		{"--admission-control-config-file", "podNodeSelectorPluginConfig: {team: a=b}", "not enabled: PodNodeSelector"},
+		{"--audit-log-path", "", "audit-log-path"},
+		{"--etcd-cafile", "", "etcd-cafile"},
+	} {
+		file := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(file, []byte(c[1]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		reportUnused(&out, requestOf(t, "up", c[0], file).Config)
+		if got := out.String(); !strings.Contains(got, c[2]) || c[2] == "" && got != "" {
+			t.Errorf("%q: got %q", c, got)
 		}
 	}
 }

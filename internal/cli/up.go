@@ -113,6 +113,7 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 	if err := template.Create(ctx, progress, c); err != nil {
 		return err
 	}
+	reportUnused(progress, c)
 	status, err := lifecycle.Start(ctx, progress, c, args)
 	if err == nil && status.Expired {
 		err = errors.New("proa is running, but " + status.Problem)

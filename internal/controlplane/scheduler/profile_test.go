@@ -106,6 +106,9 @@ func TestInvalidProfilesNameTheKey(t *testing.T) {
 		"shape[1].utilization":      one(pluginArgs("NodeResourcesFit", "scoringStrategy: {type: RequestedToCapacityRatio, requestedToCapacityRatio: {shape: [{}, {}]}}")),
 		"defaultingType":            one(pluginArgs("PodTopologySpread", "defaultConstraints: [{}]")),
 		"[0].maxSkew":               one(pluginArgs("PodTopologySpread", "defaultingType: List, defaultConstraints: [{topologyKey: a}]")),
+		"args.kind":                 one(pluginArgs("NodeAffinity", "kind: NodeResourcesFitArgs")),
+		"resources[1].name":         one(pluginArgs("NodeResourcesBalancedAllocation", "resources: [{name: cpu}, {name: cpu, weight: 1}]")),
+		"ignoredResourceGroups[0]":  one(pluginArgs("NodeResourcesFit", "ignoredResourceGroups: ['*']")),
 		"bindTimeoutSeconds":        one(pluginArgs("VolumeBinding", "bindTimeoutSeconds: 1")),
 	} {
 		if _, err := parseProfiles(text); err == nil || !strings.Contains(err.Error(), want) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -66,6 +67,11 @@ func Load(o Options) (s *Settings, err error) {
 		}
 	}
 	return s, nil
+}
+
+// Unused returns the plugins that are configured but not enabled.
+func (s *Settings) Unused() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.raw)), func(name string) bool { return slices.Contains(s.Plugins, name) })
 }
 
 // Reader returns a plugin's configuration for its constructor in k8s.io/apiserver, or nil if it has none.
@@ -154,6 +160,7 @@ func (s *Settings) configureUnversioned(data []byte) error {
 	var c unversioned
 	err := configfile.Decode(data, &c)
 	if err == nil && c.NodeSelectors != nil {
+		s.raw["PodNodeSelector"] = data
 		s.NodeSelectors, err = parseNodeSelectors(c.NodeSelectors)
 	}
 	if err == nil && c.ImagePolicy != nil {

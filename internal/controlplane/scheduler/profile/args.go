@@ -2,6 +2,7 @@ package profile
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -34,7 +35,8 @@ func (p *Profile) setArgs(at *field.Path, configs []configv1.PluginConfig) error
 		if set == nil {
 			return field.Invalid(at.Index(i).Child("name"), c.Name, "not a built-in plugin with arguments, or listed twice")
 		}
-		if err := set(at.Index(i).Child("args"), c.Args.Raw); err != nil {
+		args := at.Index(i).Child("args")
+		if err := cmp.Or(checkKind(args, c), set(args, c.Args.Raw)); err != nil {
 			return err
 		}
 		delete(pending, c.Name)
@@ -45,6 +47,14 @@ func (p *Profile) setArgs(at *field.Path, configs []configv1.PluginConfig) error
 		}
 	}
 	return nil
+}
+
+// checkKind checks the optional apiVersion and kind of a plugin's arguments.
+func checkKind(at *field.Path, c configv1.PluginConfig) error {
+	var have struct{ APIVersion, Kind string }
+	_ = json.Unmarshal(c.Args.Raw, &have) // the plugin's decoder reports malformed arguments
+	version, kind := configv1.SchemeGroupVersion.String(), c.Name+"Args"
+	return cmp.Or(oneOf(at.Child("apiVersion"), cmp.Or(have.APIVersion, version), version), oneOf(at.Child("kind"), cmp.Or(have.Kind, kind), kind))
 }
 
 func decoded[T any](set func(*field.Path, T) error) func(*field.Path, []byte) error {
@@ -84,6 +94,11 @@ func (p *Profile) setNodeAffinity(at *field.Path, a configv1.NodeAffinityArgs) (
 
 func (p *Profile) setBalanced(at *field.Path, a configv1.NodeResourcesBalancedAllocationArgs) (err error) {
 	p.Balanced, err = weighted(at.Child("resources"), a.Resources, 1)
+	for i, r := range p.Balanced {
+		if slices.Contains(p.Balanced[:i], r) {
+			return field.Duplicate(at.Child("resources").Index(i).Child("name"), r.Name)
+		}
+	}
 	return err
 }
 

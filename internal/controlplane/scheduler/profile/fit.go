@@ -63,8 +63,10 @@ func (f *Fit) set(at *field.Path, a configv1.NodeResourcesFitArgs) (err error) {
 			return errs[0]
 		}
 	}
-	if i := slices.IndexFunc(f.ignoredGroups, func(group string) bool { return strings.Contains(group, "/") }); i >= 0 {
-		return field.Invalid(at.Child("ignoredResourceGroups").Index(i), f.ignoredGroups[i], "must not contain '/'")
+	for i, group := range f.ignoredGroups {
+		if strings.Contains(group, "/") || len(metavalidation.ValidateLabelName(group, at)) > 0 {
+			return field.Invalid(at.Child("ignoredResourceGroups").Index(i), group, "must be a name without '/', such as example.com")
+		}
 	}
 	at = at.Child("scoringStrategy")
 	s := cmp.Or(a.ScoringStrategy, &configv1.ScoringStrategy{Type: configv1.LeastAllocated})

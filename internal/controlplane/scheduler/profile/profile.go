@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -22,6 +24,8 @@ import (
 type Set struct {
 	ByName                     map[string]*Profile // by a pod's schedulerName
 	InitialBackoff, MaxBackoff time.Duration
+	// Unused lists the file's keys that concern only kube-scheduler's process. Users must be warned of them.
+	Unused []string
 }
 
 // Profile specifies how the pods with one schedulerName are placed. Plugins have kube-scheduler's names.
@@ -72,14 +76,26 @@ func Load(path string) (s *Set, err error) {
 	return s, nil
 }
 
-// Parse parses a configuration in JSON. The keys that concern kube-scheduler's process, such as clientConnection and
-// leaderElection, have no effect.
+// Parse parses a configuration in JSON.
 func Parse(data []byte) (*Set, error) {
 	var c configv1.KubeSchedulerConfiguration
 	if err := configfile.DecodeKind(data, &c, "KubeSchedulerConfiguration", configv1.SchemeGroupVersion.String()); err != nil {
 		return nil, err
 	}
 	return newSet(&c)
+}
+
+func unusedKeys(c *configv1.KubeSchedulerConfiguration) (keys []string) {
+	for key, value := range map[string]any{
+		"clientConnection": c.ClientConnection, "leaderElection": c.LeaderElection, "parallelism": c.Parallelism, "delayCacheUntilActive": c.DelayCacheUntilActive,
+		"enableProfiling": c.EnableProfiling, "enableContentionProfiling": c.EnableContentionProfiling,
+	} {
+		if !reflect.ValueOf(value).IsZero() {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 func newSet(c *configv1.KubeSchedulerConfiguration) (*Set, error) {
@@ -101,7 +117,7 @@ func newSet(c *configv1.KubeSchedulerConfiguration) (*Set, error) {
 	if len(c.Profiles) == 1 && c.Profiles[0].SchedulerName == nil {
 		c.Profiles[0].SchedulerName = new(v1.DefaultSchedulerName)
 	}
-	s := &Set{ByName: map[string]*Profile{}, InitialBackoff: time.Duration(initial) * time.Second, MaxBackoff: time.Duration(most) * time.Second}
+	s := &Set{ByName: map[string]*Profile{}, InitialBackoff: time.Duration(initial) * time.Second, MaxBackoff: time.Duration(most) * time.Second, Unused: unusedKeys(c)}
 	for i, p := range c.Profiles {
 		at, name := field.NewPath("profiles").Index(i), ptr.Deref(p.SchedulerName, "")
 		if name == "" {

@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
+)
+
+// reportUnused warns of valid settings that have no effect. It leaves invalid ones to checkStart.
+func reportUnused(w io.Writer, c config.Config) {
+	warn := func(names []string, text string) {
+		if len(names) > 0 {
+			fmt.Fprintf(w, "Warning: %s: %s\n", text, strings.Join(names, ", "))
+		}
+	}
+	given := func(prefix string) []string {
+		return c.Values().Only(func(name string) bool { return strings.HasPrefix(name, prefix) }).Names()
+	}
+	if s, err := profile.Load(c.SchedulerConfig); err == nil {
+		warn(s.Unused, "these keys of --scheduler-config configure kube-scheduler's process, and have no effect")
+		if s.ByName[v1.DefaultSchedulerName] == nil {
+			fmt.Fprintln(w, "Warning: --scheduler-config has no profile default-scheduler, so pods without a schedulerName stay Pending")
+		}
+	}
+	if s, err := loadAdmission(c); err == nil {
+		warn(s.Unused(), "--admission-control-config-file configures plugins that are not enabled")
+	}
+	if config.FileOrDefault(c.Audit.PolicyFile, c.Layout.AuditPolicy()) == "" {
+		warn(given("audit-"), "these settings have no effect without --audit-policy-file")
+	}
+	if len(c.Etcd.Endpoints) == 0 {
+		warn(given("etcd-"), "these settings have no effect without --etcd-servers")
+	}
+}
+
+func loadAdmission(c config.Config) (*admit.Settings, error) {
+	return admit.Load(admit.Options{Enable: c.Admission.Enable, Disable: c.Admission.Disable, ConfigFile: c.Admission.File})
+}
