@@ -208,9 +208,9 @@ compare-controllers: setup build ## run the same scenarios with upstream's contr
 		go run ./test/comparecontrollers -upstream "$$upstream" -focus '$(value FOCUS)' $(if $(SEEDS),-seeds $(SEEDS)) $(if $(FRESH),-fresh) $(if $(SHOW),-show)
 
 .PHONY: compare-dns
-COREDNS ?= $(CURDIR)/bin/coredns/bin/coredns
-compare-dns: ## give the same Corefiles and queries to CoreDNS and to proa; COREDNS=/path/to/coredns replaces conda-forge's
-	@$(if $(filter file,$(origin COREDNS)),hack/setup.sh coredns)
+COREDNS ?= $(CURDIR)/bin/reference/coredns
+compare-dns: ## give the same Corefiles and queries to CoreDNS and to proa; COREDNS=/path/to/coredns replaces the pinned version
+	$(if $(filter file,$(origin COREDNS)),go build -C test/conformance/comparepods/reference -o $(COREDNS) ./coredns)
 	PROA_COREDNS=$(COREDNS) go test -vet=off -count=1 ./internal/network/dns -run '^TestCorefiles$$'
 
 # The settings are those of upstream's binaries, whose compiled packages this reuses.

@@ -11,7 +11,6 @@
 #   setup.sh helm             Helm from conda-forge, in bin/helm
 #   setup.sh kustomize        Kustomize from conda-forge, in bin/kustomize
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
-#   setup.sh coredns          CoreDNS from conda-forge, in bin/coredns
 #   setup.sh dockerd          Debian's Docker, unpacked in bin/docker so that no service starts
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
@@ -39,7 +38,7 @@ for what in "$@"; do
     containerd) want containerd; services[containerd]=containerd ;;
     dockerd) want runc; want iptables; want curl ;;
     igzip) want igzip isal ;;
-    busybox | coredns | helm | kubernetes | kustomize | traefik) ;; # below
+    busybox | helm | kubernetes | kustomize | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -103,7 +102,6 @@ from_conda() {
 }
 for what in "$@"; do
   case $what in
-    coredns) from_conda coredns coredns coredns=1.8.4 ;;
     helm) from_conda helm helm kubernetes-helm=4.2.0 ;;
     kubernetes) [ -n "${KUBERNETES_BIN:-}" ] || from_conda kubernetes kubelet kubernetes-{server,node,client}=1.34.3 etcd coredns ;;
     kustomize) from_conda kustomize kustomize kustomize=5 ;;

@@ -60,6 +60,7 @@ func (c *Cache) parseOption(o *directive) (err error) {
 		c.KeepTTL = true
 		return o.wantArgs(0, 0)
 	case "prefetch": // an optimization, which changes no response
+		o.unused = o.name
 		return o.wantArgs(1, 3)
 	}
 	return errUnsupported
@@ -67,6 +68,7 @@ func (c *Cache) parseOption(o *directive) (err error) {
 
 // parseTimes parses CAPACITY [TTL [MINTTL]]. The cache has a fixed capacity.
 func (c *CacheClass) parseTimes(o *directive) error {
+	o.unused = "the capacity of " + o.name
 	err := o.wantArgs(1, 3)
 	if err == nil {
 		_, err = number(o.args[0], 0, math.MaxInt32)

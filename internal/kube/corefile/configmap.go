@@ -15,6 +15,9 @@ const (
 	Service   = "kube-dns"
 )
 
+// filesDir is where a CoreDNS pod has the keys of the ConfigMap.
+const filesDir = "/etc/coredns/"
+
 // ExternalAnnotation is "true" on a ConfigMap that is meant only for a CoreDNS that runs as pods.
 const ExternalAnnotation = "proa.dev/external-coredns"
 

@@ -4,8 +4,10 @@ package corefile
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -21,6 +23,9 @@ type Block struct {
 	Hosts       *Hosts
 	Kubernetes  *Kubernetes
 	Forwards    []Forward
+
+	// Unused lists the keys that are accepted but have no effect, with their lines. Users must be warned of them.
+	Unused []string
 }
 
 // Kubernetes configures the names of Services and pods.
@@ -39,6 +44,7 @@ type parser struct {
 	files      map[string]string
 	hostsBytes int
 	served     map[string]bool
+	cas        map[string]*x509.CertPool // by file
 }
 
 // Parse parses the Corefile in a ConfigMap's data. The other keys are the files in /etc/coredns.
@@ -53,7 +59,7 @@ func Parse(data map[string]string) (blocks []*Block, err error) {
 	if len(file.body) == 0 {
 		return nil, errors.New("there is no server block")
 	}
-	p := parser{files: data, served: map[string]bool{}}
+	p := parser{files: data, served: map[string]bool{}, cas: map[string]*x509.CertPool{}}
 	err = file.each(func(d *directive) error {
 		b, err := p.block(d)
 		blocks = append(blocks, b)
@@ -67,23 +73,42 @@ func (p *parser) block(d *directive) (b *Block, err error) {
 		return nil, errUnsupported
 	}
 	b = &Block{}
-	if b.Zones, err = parseZones(strings.Fields(strings.ReplaceAll(d.name+" "+d.text(), ",", " ")), root); err != nil {
+	keys := strings.Fields(strings.ReplaceAll(d.name+" "+d.text(), ",", " "))
+	if b.Zones, err = parseZones(keys, root); err != nil {
 		return nil, err
 	}
-	for _, zone := range b.Zones {
-		if p.served[zone] {
-			return nil, fmt.Errorf("the zone %q already has a server block", zone)
-		}
-		p.served[zone] = true
-	}
 	seen := map[string]bool{}
-	return b, d.each(func(d *directive) error {
+	err = d.each(func(d *directive) error {
 		if seen[d.name] && oneOf(d.name, "log", "rewrite", "forward", "reload", "loadbalance") != nil {
 			return errors.New("can only be used once per server block")
 		}
 		seen[d.name] = true
 		return p.plugin(b, d)
 	})
+	if err == nil {
+		b.Zones, err = p.claimZones(d, keys)
+	}
+	b.Unused = d.allUnused()
+	return b, err
+}
+
+// claimZones returns the zones whose queries reach a server block. CoreDNS looks for the block by a query's name in lower
+// case, but leaves the block's own keys as they are.
+func (p *parser) claimZones(d *directive, keys []string) (Zones, error) {
+	zones, err := parseZones(slices.DeleteFunc(keys, func(key string) bool {
+		if key == strings.ToLower(key) || strings.Contains(key, "/") {
+			return false
+		}
+		d.unused = fmt.Sprintf("the zone %.64q, which must be in lower case", key)
+		return true
+	}), nil)
+	for _, zone := range zones {
+		if p.served[zone] {
+			return nil, fmt.Errorf("the zone %q already has a server block", zone)
+		}
+		p.served[zone] = true
+	}
+	return zones, err
 }
 
 func (p *parser) plugin(b *Block, d *directive) error {
@@ -91,7 +116,7 @@ func (p *parser) plugin(b *Block, d *directive) error {
 	switch d.name {
 	case "errors":
 		b.Errors = true
-		return cmp.Or(d.wantArgs(0, 1), noOptions)
+		return cmp.Or(oneOf(cmp.Or(d.text(), "stdout"), "stdout"), noOptions)
 	case "log":
 		return b.parseLog(d)
 	case "loadbalance":
@@ -106,18 +131,31 @@ func (p *parser) plugin(b *Block, d *directive) error {
 	case "kubernetes":
 		return b.parseKubernetes(d)
 	case "forward":
-		return b.parseForward(d)
+		return b.parseForward(d, p)
+	case "reload": // every change applies immediately
+		return cmp.Or(d.wantArgs(0, 2), d.wantDurations(), noOptions)
 	// The rest manage CoreDNS's process, and change no response.
 	case "health":
-		return cmp.Or(d.wantArgs(0, 1), d.each(func(o *directive) error { return oneOf(o.name, "lameduck") }))
-	case "ready", "prometheus":
-		return cmp.Or(d.wantArgs(0, 1), noOptions)
-	case "reload":
-		return cmp.Or(d.wantArgs(0, 2), noOptions)
+		return cmp.Or(unusedEndpoint(d, "8080"), d.each(func(o *directive) error {
+			return cmp.Or(oneOf(o.name, "lameduck"), o.wantArgs(1, 1), o.wantDurations())
+		}))
+	case "ready":
+		return cmp.Or(unusedEndpoint(d, "8181"), noOptions)
+	case "prometheus":
+		return cmp.Or(unusedEndpoint(d, "9153"), noOptions)
 	case "loop", "debug":
+		d.unused = d.name
 		return cmp.Or(d.wantArgs(0, 0), noOptions)
 	}
 	return errors.New("the plugin is not supported")
+}
+
+// unusedEndpoint accepts an HTTP endpoint only at the port that stock Corefiles have. Whoever chooses another one needs it.
+func unusedEndpoint(d *directive, port string) error {
+	if d.unused = d.name; len(d.args) > 0 && !strings.HasSuffix(d.text(), ":"+port) {
+		return fmt.Errorf("%.64q is not supported: the built-in DNS server has no HTTP endpoints", d.text())
+	}
+	return d.wantArgs(0, 1)
 }
 
 func (b *Block) parseKubernetes(d *directive) (err error) {

@@ -32,6 +32,12 @@ func TestErrorsNameTheLineAndTheKey(t *testing.T) {
 		{in("forward . 192.0.2.1 {\nnext NXDOMAIN\n}"), `line 3: "next"`},
 		{in("kubernetes cluster.local {\npods verified\n}"), `line 3: "pods": "verified"`},
 		{in("kubernetes in-addr.arpa"), "cluster domain"},
+		{in("prometheus :9253"), `"prometheus": ":9253"`},
+		{in("health :81"), `"health": ":81"`},
+		{in("errors errors.log"), `"errors.log"`},
+		{in("reload often"), `"often"`},
+		{in("forward . tls://192.0.2.1 { tls /etc/coredns/missing }"), `"tls": "/etc/coredns/missing"`},
+		{in("forward . tls://192.0.2.1%a { tls_servername b }"), "cannot be combined"},
 		{in("cache -1"), `"cache": "-1"`},
 		{in("cache {\nserve_stale\n}"), `"serve_stale"`},
 		{in("loadbalance weighted w"), `"weighted w"`},
@@ -55,8 +61,33 @@ func TestLineEndingsAndCommentsDoNotMatter(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, ending := range []string{"\r\n", " # { \"\n\n"} {
-		if got, err := Parse(map[string]string{Key: "\ufeff" + strings.ReplaceAll(data[Key], "\n", ending)}); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: %+v, %v", ending, got, err)
+		got, err := Parse(map[string]string{Key: "\ufeff" + strings.ReplaceAll(data[Key], "\n", ending)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		copy(got[0].Unused, want[0].Unused) // blank lines change their line numbers
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %+v", ending, got)
+		}
+	}
+}
+
+func TestKeysWithoutEffectAreNamed(t *testing.T) {
+	in := func(plugin string) string { return ". {\nkubernetes cluster.local\n\n" + plugin + "\n}" }
+	for text, want := range map[string]string{
+		Default("cluster.local")[Key]:                                         "health (line 3); ready (line 6); prometheus (line 12); loop (line 20)",
+		in("forward . 192.0.2.1 { prefer_udp }"):                              "",
+		in("forward . 192.0.2.1 { expire 1s\nmax_fails 1\nhealth_check 1s }"): "expire (line 4); max_fails (line 5); health_check (line 6)",
+		in("cache { prefetch 1\ndenial 9 }"):                                  "prefetch (line 4); the capacity of denial (line 5)",
+		in("hosts /etc/coredns/typo"):                                         `the missing or empty file "/etc/coredns/typo" (line 4)`,
+		in("}\nCorp FD00::/8 {"):                                              `the zone "Corp", which must be in lower case (line 5)`,
+	} {
+		blocks, err := Parse(map[string]string{Key: text})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, got, _ := strings.Cut(strings.Join(Warnings(blocks), ""), "except for: "); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }

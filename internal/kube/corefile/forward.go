@@ -2,9 +2,13 @@ package corefile
 
 import (
 	"cmp"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"math"
 	"net/netip"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -17,14 +21,16 @@ type Forward struct {
 	Policy        string // random, round_robin, sequential, or "" if unspecified
 	ForceTCP      bool
 	TLSServerName string
-	MaxConcurrent uint32 // 0 means no limit
-	Failover      []int  // response codes after which the next server is tried
+	CAs           *x509.CertPool // nil means the host's
+	MaxConcurrent uint32         // 0 means no limit
+	Failover      []int          // response codes after which the next server is tried
 }
 
 // Server is an upstream server.
 type Server struct {
 	Addr netip.AddrPort
 	TLS  bool
+	Name string // the name in its certificate, if it has its own
 }
 
 // ResolvConf stands for the servers in the node's resolv.conf.
@@ -33,7 +39,7 @@ var ResolvConf = Server{}
 // maxServers is CoreDNS's limit.
 const maxServers = 15
 
-func (b *Block) parseForward(d *directive) (err error) {
+func (b *Block) parseForward(d *directive, p *parser) (err error) {
 	if err := d.wantArgs(2, 1+maxServers); err != nil {
 		return err
 	}
@@ -48,30 +54,40 @@ func (b *Block) parseForward(d *directive) (err error) {
 		}
 		f.Servers = append(f.Servers, server)
 	}
-	err = d.each(f.parseOption)
+	err = d.each(func(o *directive) error { return f.parseOption(o, p) })
+	if f.TLSServerName != "" && slices.ContainsFunc(f.Servers, func(s Server) bool { return s.Name != "" }) {
+		return errors.New("tls_servername cannot be combined with ADDRESS%NAME")
+	}
 	b.Forwards = append(b.Forwards, f)
 	return err
 }
+
+// serverName matches the name in tls://ADDRESS%NAME:PORT.
+var serverName = regexp.MustCompile(`%[^:\]]+`)
 
 func parseServer(word string) (Server, error) {
 	if word == "/etc/resolv.conf" {
 		return ResolvConf, nil
 	}
 	text, tls := strings.CutPrefix(strings.TrimPrefix(word, "dns://"), "tls://")
+	var name string
+	if found := serverName.FindString(text); tls && found != "" {
+		name, text = found[1:], strings.Replace(text, found, "", 1)
+	}
 	if at, err := netip.ParseAddrPort(text); err == nil {
-		return Server{at, tls}, nil
+		return Server{at, tls, name}, nil
 	}
 	addr, err := netip.ParseAddr(text)
 	switch {
 	case err != nil:
 		return Server{}, fmt.Errorf("%.64q is not supported; want an IP address or /etc/resolv.conf", word)
 	case tls:
-		return Server{netip.AddrPortFrom(addr, 853), true}, nil
+		return Server{netip.AddrPortFrom(addr, 853), true, name}, nil
 	}
-	return Server{netip.AddrPortFrom(addr, 53), false}, nil
+	return Server{Addr: netip.AddrPortFrom(addr, 53)}, nil
 }
 
-func (f *Forward) parseOption(o *directive) (err error) {
+func (f *Forward) parseOption(o *directive, p *parser) (err error) {
 	switch o.name {
 	case "except":
 		zones, err := parseZones(o.args, nil)
@@ -81,6 +97,8 @@ func (f *Forward) parseOption(o *directive) (err error) {
 		f.Policy, err = o.text(), oneOf(o.text(), "random", "round_robin", "sequential")
 	case "force_tcp":
 		f.ForceTCP, err = true, o.wantArgs(0, 0)
+	case "tls":
+		f.CAs, err = p.parseCAs(o.text())
 	case "tls_servername":
 		f.TLSServerName, err = o.text(), o.wantArgs(1, 1)
 	case "max_concurrent":
@@ -93,15 +111,29 @@ func (f *Forward) parseOption(o *directive) (err error) {
 			}
 			f.Failover = append(f.Failover, rcode)
 		}
-	// The rest tune CoreDNS's connections, and change no response.
-	case "prefer_udp":
+		err = o.wantArgs(1, math.MaxInt)
+	case "prefer_udp": // always the case
 		err = o.wantArgs(0, 0)
+	// The rest tune CoreDNS's connections, and change no response.
 	case "max_fails":
+		o.unused = o.name
 		_, err = number(o.text(), 0, math.MaxInt32)
 	case "expire", "health_check":
+		o.unused = o.name
 		_, err = duration(strings.TrimSuffix(o.text(), " no_rec"))
 	default:
 		err = errUnsupported
 	}
 	return err
+}
+
+// parseCAs returns the certificates in a key of the ConfigMap, or nil for "".
+func (p *parser) parseCAs(file string) (*x509.CertPool, error) {
+	if file != "" && p.cas[file] == nil {
+		p.cas[file] = x509.NewCertPool()
+		if key, ok := strings.CutPrefix(file, filesDir); !ok || !p.cas[file].AppendCertsFromPEM([]byte(strings.TrimPrefix(p.files[key], "\ufeff"))) {
+			return nil, fmt.Errorf("%.64q is not supported; want %sKEY for a key of this ConfigMap with CA certificates", file, filesDir)
+		}
+	}
+	return p.cas[file], nil
 }

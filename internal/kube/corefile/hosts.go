@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -21,6 +22,20 @@ type Hosts struct {
 	Names       map[netip.Addr][]string
 }
 
+// Lookup returns the addresses of a canonical name. A wildcard stands for one label, and applies to each IP family of
+// which the name has no address.
+func (h *Hosts) Lookup(name string) []netip.Addr {
+	own := h.Addrs[name]
+	has := map[int]bool{}
+	for _, addr := range own {
+		has[addr.BitLen()] = true
+	}
+	if parent, last := dns.NextLabel(name, 0); !last {
+		return append(slices.DeleteFunc(slices.Clone(h.Addrs["*."+name[parent:]]), func(a netip.Addr) bool { return has[a.BitLen()] }), own...)
+	}
+	return own
+}
+
 func (b *Block) parseHosts(d *directive, p *parser) (err error) {
 	h := &Hosts{Zones: b.Zones, TTL: 3600, Addrs: map[string][]netip.Addr{}, Names: map[netip.Addr][]string{}}
 	b.Hosts = h
@@ -31,6 +46,9 @@ func (b *Block) parseHosts(d *directive, p *parser) (err error) {
 		text, err := p.hostsFile(d.args[0])
 		if err != nil {
 			return err
+		}
+		if text == "" && d.args[0] != "/dev/null" {
+			d.unused = fmt.Sprintf("the missing or empty file %.64q", d.args[0])
 		}
 		for line := range strings.Lines(text) {
 			line, _, _ = strings.Cut(line, "#")
@@ -47,7 +65,7 @@ func (b *Block) parseHosts(d *directive, p *parser) (err error) {
 // hostsFile returns a file as a CoreDNS pod would see it. The host's files are never read. Many Corefiles name a file
 // that does not exist, because the zones can only follow a file name.
 func (p *parser) hostsFile(name string) (string, error) {
-	key, inConfigMap := strings.CutPrefix(name, "/etc/coredns/")
+	key, inConfigMap := strings.CutPrefix(name, filesDir)
 	switch {
 	case inConfigMap && !strings.Contains(key, "/"):
 		if p.hostsBytes += len(p.files[key]); p.hostsBytes > maxSize {
@@ -87,7 +105,9 @@ func (h *Hosts) add(address string, names []string) error {
 			return fmt.Errorf("%.64q is not a domain name", name)
 		}
 		name = dns.CanonicalName(name)
-		h.Addrs[name], h.Names[addr] = append(h.Addrs[name], addr), append(h.Names[addr], name)
+		if h.Addrs[name] = append(h.Addrs[name], addr); !strings.HasPrefix(name, "*.") {
+			h.Names[addr] = append(h.Names[addr], name)
+		}
 	}
 	return nil
 }

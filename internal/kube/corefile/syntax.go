@@ -16,6 +16,8 @@ type directive struct {
 	name string
 	args []string
 	body []*directive
+	// unused names what has no effect in the line, if anything.
+	unused string
 }
 
 var (
@@ -93,9 +95,29 @@ func (d *directive) each(parse func(*directive) error) error {
 	return nil
 }
 
+// allUnused lists what has no effect in the directive and its body.
+func (d *directive) allUnused() (all []string) {
+	if d.unused != "" {
+		all = []string{fmt.Sprintf("%s (line %d)", d.unused, d.line)}
+	}
+	for _, child := range d.body {
+		all = append(all, child.allUnused()...)
+	}
+	return all
+}
+
 func (d *directive) wantArgs(least, most int) error {
 	if len(d.args) < least || len(d.args) > most {
 		return errArguments
+	}
+	return nil
+}
+
+func (d *directive) wantDurations() error {
+	for _, arg := range d.args {
+		if _, err := duration(arg); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ const (
 
 // cacheKey holds everything in a query that the answer depends on.
 type cacheKey struct {
-	name            string // lower case
+	name            string // lower case in the cache
 	qtype, qclass   uint16
 	dnssec, noCheck bool
 }

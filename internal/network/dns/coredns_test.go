@@ -20,7 +20,7 @@ import (
 )
 
 // TestCorefiles replays testdata/corefiles. Each file has a Corefile and, after a line of dashes, queries with CoreDNS's
-// responses. If PROA_COREDNS is the path of a CoreDNS binary, that must respond the same, and -update records it.
+// responses. If PROA_COREDNS is the binary of `make compare-dns`, that must respond the same, and -update records it.
 func TestCorefiles(t *testing.T) {
 	files, err := filepath.Glob("testdata/corefiles/*.txt")
 	if err != nil || len(files) == 0 {
@@ -40,24 +40,13 @@ func TestCorefiles(t *testing.T) {
 					want = got
 					check(t, os.WriteFile(file, []byte(config+separator+got), 0o644))
 				}
-				compareLines(t, "CoreDNS", got, want, outdatedIn(t, binary)...)
+				compareLines(t, "CoreDNS", got, want)
 			}
 			client := testClient(t)
 			setCorefile(t, client, config)
 			compareLines(t, "proa", replay(t, serveCluster(t, client, func(*Config) {}), want), want)
 		})
 	}
-}
-
-// outdatedIn returns the queries to which conda-forge's CoreDNS 1.8.4 responds differently from 1.14.6, whose responses
-// are recorded: it does not restore a rewritten question, and only PTR queries fall through in reverse zones.
-func outdatedIn(t *testing.T, binary string) []string {
-	version, err := exec.CommandContext(t.Context(), binary, "-version").Output()
-	check(t, err)
-	if !strings.Contains(string(version), "CoreDNS-1.8.4") {
-		return nil
-	}
-	return []string{"A web.plain", "A missing.plain", "TXT old.a.test", "TXT who.mid.test", "HINFO web.default.svc.cluster.local", "TXT who.2.51.198.in-addr.arpa"}
 }
 
 // replay sends the query at the start of each line, and returns the lines with the new responses.
@@ -81,10 +70,10 @@ func replay(t *testing.T, server, lines string) (out string) {
 	return out
 }
 
-func compareLines(t *testing.T, server, got, want string, skipped ...string) {
+func compareLines(t *testing.T, server, got, want string) {
 	wanted := strings.Split(want, "\n")
 	for i, line := range strings.Split(got, "\n") {
-		if query, _, _ := strings.Cut(line, " =>"); line != wanted[i] && !slices.Contains(skipped, query) {
+		if line != wanted[i] {
 			t.Errorf("%s:\n got %s\nwant %s", server, line, wanted[i])
 		}
 	}

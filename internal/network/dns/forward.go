@@ -40,24 +40,28 @@ type forwarder struct {
 	order    serverOrder
 	flights  singleflight.Group
 	inFlight atomic.Int64
+	sessions tls.ClientSessionCache
 }
 
 // withForward sends queries to upstream servers. By default, the servers of resolv.conf are used as the node's own
 // resolver uses them: in order, and going on to the next one after an error response.
 func (s *Server) withForward(config corefile.Forward, next handler) handler {
 	f := &forwarder{Forward: config, node: s.upstreams, order: serverOrder{policy: cmp.Or(config.Policy, "random")}}
+	f.sessions = tls.NewLRUClientSessionCache(len(f.Servers))
 	toNode := slices.Contains(f.Servers, corefile.ResolvConf)
 	if toNode && f.Policy == "" {
 		f.order.policy, f.Failover = lastGood, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
 	}
 	return func(ctx context.Context, q query) (*dns.Msg, error) {
 		switch {
-		case !f.From.Contain(q.Name) || f.Except.Contain(q.Name):
+		case !f.From.Contain(q.Name) || f.Except.Contain(q.Name) && !slices.Contains(f.From, dns.CanonicalName(q.Name)):
 			return next(ctx, q)
 		case toNode && isSingleLabel(q.Question):
 			return withRcode(dns.RcodeNameError), nil
 		}
-		return f.resolve(ctx, keyOf(q))
+		k := keyOf(q)
+		k.name = q.Name // some clients expect their own spelling in the response
+		return f.resolve(ctx, k)
 	}
 }
 
@@ -109,10 +113,13 @@ func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) 
 			break
 		}
 	}
-	if rejected != nil {
+	switch {
+	case rejected == nil:
+		return nil, errors.Join(failures...)
+	case f.order.policy == lastGood:
 		return rejected, nil
 	}
-	return nil, errors.Join(failures...)
+	return nil, fmt.Errorf("no upstream server is left after %s", dns.RcodeToString[rejected.Rcode])
 }
 
 func (f *forwarder) networkTo(server corefile.Server) string {
@@ -138,8 +145,9 @@ func (f *forwarder) exchangeWith(ctx context.Context, server corefile.Server, k 
 	m.Question[0].Qclass = k.qclass
 	m.CheckingDisabled = k.noCheck
 	m.SetEdns0(udpSize, k.dnssec)
+	secure := &tls.Config{ServerName: cmp.Or(server.Name, f.TLSServerName), RootCAs: f.CAs, ClientSessionCache: f.sessions}
 	over := func(network string) (*dns.Msg, error) {
-		client := dns.Client{Net: network, UDPSize: udpSize, TLSConfig: &tls.Config{ServerName: f.TLSServerName}}
+		client := dns.Client{Net: network, UDPSize: udpSize, TLSConfig: secure}
 		answer, _, err := client.ExchangeContext(ctx, m, server.Addr.String())
 		return answer, err
 	}

@@ -16,7 +16,7 @@ func withHosts(h *corefile.Hosts, next handler) handler {
 	zone := &Zone{TTL: h.TTL} // only builds records
 	return func(ctx context.Context, q query) (*dns.Msg, error) {
 		name, m := dns.CanonicalName(q.Name), &dns.Msg{MsgHdr: dns.MsgHdr{Authoritative: true}}
-		addrs, isAddress := h.Addrs[name], q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA
+		addrs, isAddress := h.Lookup(name), q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA
 		switch {
 		case q.Qtype == dns.TypePTR:
 			addr, _ := parseReverseName(dns.SplitDomainName(name))

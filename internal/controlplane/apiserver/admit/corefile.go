@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -40,8 +39,11 @@ func checkCorefile(ctx context.Context, r Request[*corev1.ConfigMap]) error {
 		return forbidField(r, field.NewPath("data").Key(corefile.Key), fmt.Sprintf(
 			"%v (if this file is for CoreDNS pods instead of the built-in DNS server, annotate the ConfigMap with %s=true)", err, corefile.ExternalAnnotation))
 	}
-	if !slices.ContainsFunc(blocks, func(b *corefile.Block) bool { return b.Kubernetes != nil }) {
-		warning.AddWarning(ctx, "", "the Corefile has no kubernetes plugin, so the names of Services will not resolve")
+	if k := blocks[0].Kubernetes; k != nil && maps.Equal(r.Object.Data, corefile.Default(k.Domain())) {
+		return nil // no user has written it
+	}
+	for _, text := range corefile.Warnings(blocks) {
+		warning.AddWarning(ctx, "", text)
 	}
 	return nil
 }
