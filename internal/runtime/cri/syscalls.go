@@ -20,7 +20,7 @@ func (s *Service) watchSyscalls(c *container, starting bool) (startFailed func()
 	}
 	s.cfg.Syscalls.Watch(syscallwatch.Container{
 		Pod:  observation.Pod{Namespace: pod.GetNamespace(), Name: pod.GetName(), UID: pod.GetUid()},
-		Name: r.Config.GetMetadata().GetName(), Cgroup: r.Cgroup, Process: r.Process, Starting: starting,
+		Name: r.Config.GetMetadata().GetName(), Cgroup: r.Cgroup, Process: r.Process, Starting: starting, Restarted: r.Config.GetMetadata().GetAttempt() > 0,
 	})
 	return func() { s.cfg.Syscalls.Abandon(r.Cgroup) }
 }

@@ -3,6 +3,7 @@ package syscallwatch
 import (
 	"maps"
 	"testing"
+	"time"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
@@ -27,5 +28,20 @@ func TestAContainerThatCannotBeWatchedIsAGap(t *testing.T) {
 	w.Watch(Container{Cgroup: "/no/such/cgroup"})
 	if gaps := w.Poll(); len(gaps) != 1 {
 		t.Errorf("gaps: %v", gaps)
+	}
+}
+
+func TestTheTracepointStaysOnlyWhileAContainerIsWatched(t *testing.T) {
+	now := time.Now()
+	long := Container{Starting: true, Restarted: true}.watchedUntil(now, time.Time{})
+	if first, exec := (Container{Starting: true}).watchedUntil(now, time.Time{}), (Container{}).watchedUntil(now, long); !first.Before(long) || !exec.Equal(long) {
+		t.Errorf("a first run until %s, a restart until %s, and after an exec %s", first, long, exec)
+	}
+	w := &Watcher{tracer: &tracer{}, containers: map[uint64]*watched{1: {until: long}}}
+	if w.release(false) != nil {
+		t.Error("detached while a container is watched")
+	}
+	if clear(w.containers); w.release(false) == nil {
+		t.Error("still attached after the container has exited")
 	}
 }

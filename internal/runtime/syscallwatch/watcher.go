@@ -1,7 +1,7 @@
 // Package syscallwatch reports the system calls that the default seccomp profile denies. It only reads their results,
 // with an eBPF program on the kernel's sys_exit tracepoint, and changes neither the profile nor how containers start.
 //
-// An active tracepoint adds a little to every system call on the host. It is therefore attached only for a Window after a
+// An active tracepoint slows every system call on the host. It is therefore attached only for a short window after a
 // container's start or an exec session.
 package syscallwatch
 
@@ -22,18 +22,32 @@ import (
 )
 
 const (
-	// Window is how long a container is watched.
-	Window     = 5 * time.Minute
+	// How long a container is watched. One that has been restarted may fail the same way again, so it gets longer.
+	window, restartWindow = 30 * time.Second, 5 * time.Minute
+
 	pollPeriod = 2 * time.Second
 )
 
 // Container is a container under the default seccomp profile.
 type Container struct {
-	Pod      observation.Pod
-	Name     string
-	Cgroup   string         // path in the cgroup hierarchy
-	Process  *specs.Process // its capabilities determine the profile
-	Starting bool
+	Pod       observation.Pod
+	Name      string
+	Cgroup    string         // path in the cgroup hierarchy
+	Process   *specs.Process // its capabilities determine the profile
+	Starting  bool
+	Restarted bool
+}
+
+// watchedUntil returns the end of the container's window, which a later event never shortens.
+func (c Container) watchedUntil(now, current time.Time) time.Time {
+	until := now.Add(window)
+	if c.Starting && c.Restarted {
+		until = now.Add(restartWindow)
+	}
+	if until.Before(current) {
+		return current
+	}
+	return until
 }
 
 type watched struct {
@@ -59,7 +73,7 @@ func New(record observation.Recorder) *Watcher {
 	return &Watcher{record: record, root: unifiedRoot(), containers: map[uint64]*watched{}}
 }
 
-// Watch starts or extends the Window of a container. Poll reports a failure.
+// Watch starts or extends the window of a container. Poll reports a failure.
 func (w *Watcher) Watch(c Container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -95,8 +109,8 @@ func (w *Watcher) watch(c Container) (err error) {
 		}
 		w.containers[id] = &watched{Container: c}
 	}
-	w.until = time.Now().Add(Window)
-	w.containers[id].until = w.until
+	w.until = time.Now().Add(window) // short-lived containers must not attach and detach at every start
+	w.containers[id].until = c.watchedUntil(time.Now(), w.containers[id].until)
 	return nil
 }
 
@@ -145,7 +159,7 @@ func (w *Watcher) Poll() []observation.Gap {
 	return nil
 }
 
-// Run polls, and detaches from the tracepoint after the last Window, until ctx is cancelled.
+// Run polls, and detaches from the tracepoint after the last window, until ctx is cancelled.
 func (w *Watcher) Run(ctx context.Context) error {
 	for tick := time.Tick(pollPeriod); ctx.Err() == nil; {
 		select {
@@ -164,7 +178,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 func (w *Watcher) release(exiting bool) (idle io.Closer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.tracer != nil && (exiting || time.Now().After(w.until)) {
+	if w.tracer != nil && (exiting || len(w.containers) == 0 && time.Now().After(w.until)) {
 		idle, w.tracer = w.tracer, nil
 		clear(w.containers)
 	}

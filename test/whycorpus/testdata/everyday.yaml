@@ -304,6 +304,19 @@ cases:
   cause: 'service/thumbnails.*8080'
   advice: 'targetPort'
   ask: app
+- name: corefile-hides-service
+  alone: true
+  objects:
+  - *backend
+  - {<<: *service, metadata: {name: hidden}}
+  - {<<: *deployment, spec: {replicas: 0, selector: {matchLabels: *app}, template: {metadata: {labels: *app}, spec: {<<: *quick, containers: [{<<: *curl, args: ['curl -sS hidden && exec sleep 9999']}]}}}}
+  then:
+  - 'patch -n kube-system configmap coredns -p {"data":{"Corefile":".\t{\nhosts\t{\n192.0.2.1\tdb.test\n}\nkubernetes\tcluster.local\n}"}}'
+  - 'scale deploy/app --replicas=1'
+  cause: 'service/hidden exists, but the cluster DNS'
+  advice: 'Corefile'
+  never: 'use the name'
+  fix: ['delete -n kube-system configmap coredns']
 - name: long-migration
   objects:
   - {<<: *pod, spec: {<<: *quick, initContainers: [{<<: *curl, args: ['echo migrating; sleep 25'], name: migrate}], containers: [*idle]}}
