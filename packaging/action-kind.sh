@@ -26,7 +26,11 @@ if [ -n "${INPUT_KUBECTL_VERSION:-}" ]; then
   echo "$(curl -fsSL "$url.sha256")  $bin/kubectl" | sha256sum --check --quiet
   chmod +x "$bin/kubectl"
 elif ! command -v kubectl >/dev/null; then
-  ln -s "$(command -v proa)" "$bin/kubectl"
+  # With KUBECONFIG set, proa's kubectl neither selects a cluster by itself nor prints a notice about it.
+  install /dev/stdin "$bin/kubectl" <<'WRAPPER'
+#!/bin/sh
+KUBECONFIG=${KUBECONFIG:-$HOME/.kube/config} exec proa kubectl "$@"
+WRAPPER
 fi
 echo "$bin" >>"$GITHUB_PATH"
 PATH=$bin:$PATH

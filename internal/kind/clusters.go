@@ -33,6 +33,8 @@ func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	return c.host.proa(ctx, c.mode, append(args, "--cluster", c.Name)...)
 }
 
+func (c *cluster) onHost() bool { return cmp.Or(c.Driver, "host") == "host" }
+
 func (c *cluster) setting(name string) string { return strings.Join(c.settings[name], ",") }
 
 func decode(cmd *exec.Cmd, into any) error {
@@ -50,7 +52,7 @@ func (h Host) candidates(ctx context.Context) ([]*cluster, error) {
 		return nil, err
 	}
 	for _, c := range listed.Clusters {
-		if c.host = h; !c.Rootless && cmp.Or(c.Driver, "host") == "host" && os.Geteuid() > 0 {
+		if c.host = h; !c.Rootless && c.onHost() && os.Geteuid() > 0 {
 			c.mode = Sudo
 		}
 	}
@@ -86,19 +88,21 @@ var (
 )
 
 // find returns a kind cluster. If there is none, the error is errUnknown, and also errForeign if its name is taken.
+// If a failed start has left a directory without a cluster, that is returned along with errUnknown.
 func (h Host) find(ctx context.Context, name string) (*cluster, error) {
 	all, err := h.candidates(ctx)
 	if err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(all, func(c *cluster) bool { return c.Name == translate.ProaName(name) })
-	if i >= 0 {
-		if err := all[i].identify(ctx); err != nil {
-			return nil, err
-		}
-	}
-	if i < 0 || all[i].settings == nil {
+	if i < 0 {
 		return nil, fmt.Errorf("%w %q", errUnknown, name)
+	}
+	if err := all[i].identify(ctx); err != nil {
+		return nil, err
+	}
+	if all[i].settings == nil {
+		return all[i], fmt.Errorf("%w %q", errUnknown, name)
 	}
 	if all[i].kindName != name || name == "" {
 		return nil, fmt.Errorf("%w %q: %w %s", errUnknown, name, errForeign, all[i].Name)

@@ -71,6 +71,9 @@ func (h Host) create(ctx context.Context, r creation) error {
 	if err != nil {
 		if !*r.retain {
 			_ = c.purge(context.WithoutCancel(ctx)) // usually fails for the same reason, if at all
+			if before, _, found := strings.Cut(err.Error(), "The server's log: "); found {
+				return errors.New(before + "To keep the server's log, add --retain")
+			}
 		}
 		return err
 	}

@@ -52,8 +52,8 @@ func (h Host) delete(ctx context.Context, name, kubeconfig string) error {
 		h.log("Nothing is deleted: %v", err)
 		return nil
 	}
-	if err == nil {
-		if err = c.purge(ctx); err == nil {
+	if c != nil && (err == nil || c.onHost()) { // a missing container may have left a volume with another cluster
+		if err = c.purge(ctx); err == nil && c.kindName != "" {
 			h.log("Deleted nodes: %q", c.nodes())
 		}
 	}

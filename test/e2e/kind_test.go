@@ -24,7 +24,7 @@ nodes:
 networking: {podSubnet: 10.244.0.0/16}
 nodes: [{extraMounts: [{hostPath: two, containerPath: /site}], extraPortMappings: [{hostPort: 8002, containerPort: 80}]}]
 `)
-	l.must("mkdir -p /var/lib/proa.d/kind-kind; kind delete cluster") // as after a failed start
+	l.must("mkdir -p /var/lib/proa.d/kind-kind; kind delete cluster; test ! -e /var/lib/proa.d/kind-kind") // as after a failed start
 	l.must("kind --wait 1m create cluster --config - <first.yaml; kind load image-archive busybox.tar --nodes kind-worker")
 	l.serveSite()
 	l.must("export KIND_CLUSTER_NAME=v1.2; kind create cluster --config second.yaml; cat busybox.tar | kind load image-archive /dev/stdin")
@@ -104,6 +104,8 @@ kubeadmConfigPatches:
 	l.eventually("site", `grep '"patch"' one/audit.log`)
 	l.expect("^logs\n", "kind -q export logs logs; ls logs/kind-worker/proa.log logs/namespaces/default/site-*/logs.txt; tar tf logs/*.gz")
 
+	l.write("bad.yaml", kindHeader+"networking: {apiServerAddress: 192.0.2.1}")
+	l.expect("not an address.*\nkind-kind$", "kind create cluster -n bad --retain --config bad.yaml || kind delete cluster -n bad; ls /var/lib/proa.d")
 	l.expect("in use.*\nkind$", "sed s/7443/7444/ kind.yaml | kind create cluster -n taken --config - || kind get clusters")
 	for _, script := range []string{"proa restart", "proa node stop kind-worker; proa node start kind-worker", "proa down; proa up"} {
 		l.must("export PROA_CLUSTER=kind-kind; " + script)

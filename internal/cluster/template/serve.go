@@ -95,6 +95,9 @@ func Serve(ctx context.Context, c config.Config, hooks config.Hooks, run config.
 	defer stop()
 	for _, addr := range c.APIAddresses() {
 		listener, err := e.ListenOnHost(ctx, net.JoinHostPort(addr, strconv.Itoa(port)))
+		if errors.Is(err, unix.EADDRNOTAVAIL) {
+			return fmt.Errorf("the API server cannot listen at %s, which is not an address of this host", addr)
+		}
 		if err != nil {
 			return fmt.Errorf("API server: %w; stop the process that uses the port, or name another port with --api-port", err)
 		}

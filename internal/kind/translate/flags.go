@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 var sameFlags = map[string][]string{
 	"apiServer": strings.Fields(`enable-admission-plugins disable-admission-plugins audit-log-maxage audit-log-maxbackup audit-log-maxsize
 		service-node-port-range default-not-ready-toleration-seconds default-unreachable-toleration-seconds service-account-issuer`),
-	"controllerManager": {"node-monitor-grace-period", "controllers"},
+	"controllerManager": {"node-monitor-grace-period"},
 }
 
 // fileFlags are the API server's flags that name a file, and that proa has under the same name.
@@ -64,6 +65,8 @@ func (t *translator) componentFlag(component string, f field) {
 		for name, value := range sorted(f.pairs("=")) {
 			t.setSwitch(f.key, f.name, name, value)
 		}
+	case component == "controllerManager" && f.name == "controllers":
+		t.Settings[f.name] = controllers(f.words())
 	case slices.Contains(sameFlags[component], f.name):
 		t.Settings[f.name] = strings.TrimSpace(f.text())
 	case component == "apiServer" && slices.Contains(fileFlags, f.name):
@@ -73,6 +76,25 @@ func (t *translator) componentFlag(component string, f field) {
 	default:
 		t.other(f)
 	}
+}
+
+// renamedControllers are the old names of controllers that lack more than the suffix. kubeadm still uses old names.
+var renamedControllers = map[string]string{
+	"bootstrapsigner": "bootstrap-signer", "tokencleaner": "token-cleaner", "horizontalpodautoscaling": "horizontal-pod-autoscaler",
+	"nodeipam": "node-ipam", "nodelifecycle": "node-lifecycle", "endpoint": "endpoints", "endpointslicemirroring": "endpointslice-mirroring",
+	"garbagecollector": "garbage-collector", "podgc": "pod-garbage-collector", "attachdetach": "persistentvolume-attach-detach",
+	"csrsigning": "certificatesigningrequest-signing", "csrapproving": "certificatesigningrequest-approving",
+}
+
+// controllers returns the elements of --controllers with their current names.
+func controllers(words []string) (current []string) {
+	for _, word := range words {
+		if name := strings.TrimPrefix(word, "-"); name != "*" && !strings.HasSuffix(name, "-controller") {
+			word = strings.TrimSuffix(word, name) + cmp.Or(renamedControllers[name], name) + "-controller"
+		}
+		current = append(current, word)
+	}
+	return current
 }
 
 // harmless reports whether a key can be left out, and records it if it is tuning.

@@ -118,6 +118,7 @@ var features = map[string][]string{
 	"mounted static pods":     {mounted + patch("Kubelet", "staticPodPath: /etc/hack"), "staticPodPath:/src/hack"},
 	"mounted resolv.conf":     {"nodes: [{extraMounts: [{hostPath: r, containerPath: /etc/resolv.conf}]}]", "resolvConf:/src/r"},
 	"mounted state":           {"nodes: [{extraMounts: [{hostPath: r, containerPath: /var/lib/etcd}]}]", "!mount=", "is ignored"},
+	"controllers":             {args("controllerManager", "{controllers: '*,bootstrapsigner,tokencleaner,-job'}"), "controllers=*,bootstrap-signer-controller,token-cleaner-controller,-job-controller"},
 	"CDI":                     {"containerdConfigPatches: ['plugins.cri.enable_cdi = true']", "!cdi"},
 	"serial pulls":            {kubeletArgs("Init", "{serialize-image-pulls: 'false'}"), "it: serialize-image-pulls"},
 	"mirror":                  {registryPatch(`.mirrors."docker.io"`, `endpoint = ["https://m.test"]`), "registries={docker.io: {mirrors: [https://m.test]}}"},
