@@ -74,8 +74,8 @@ func (d durations) since(before durations) durations {
 	return d
 }
 
-// figures returns the 99th percentile of each verb: the upper bound of the bucket that it is in.
-func (d durations) figures() (figures []Figure) {
+// results returns the 99th percentile of each verb: the upper bound of the bucket that it is in.
+func (d durations) results() (results []Result) {
 	for _, verb := range slices.Sorted(maps.Keys(d)) {
 		total := d[verb][math.Inf(1)]
 		if total < 100 {
@@ -87,10 +87,10 @@ func (d durations) figures() (figures []Figure) {
 				if verb == "LIST" {
 					goal = 30
 				}
-				figures = append(figures, atMost(fmt.Sprintf("%s, p99 of %.0f requests", verb, total), bound, "s", goal))
+				results = append(results, atMost(fmt.Sprintf("%s, p99 of %.0f requests", verb, total), bound, "s", goal))
 				break
 			}
 		}
 	}
-	return figures
+	return results
 }

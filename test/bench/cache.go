@@ -18,7 +18,7 @@ var cacheMethod = fmt.Sprintf("A pod of the image of the pull benchmark is creat
 	"image cache empty. The result for a second cluster is the median of %d more.", pullRounds)
 
 // cachedPods measures the first pod of a large image in new clusters that share an image cache.
-func (b *bench) cachedPods(ctx context.Context, o options) ([]Figure, error) {
+func (b *bench) cachedPods(ctx context.Context, o options) ([]Result, error) {
 	registry, err := b.pullRegistry(o.imageMiB)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (b *bench) cachedPods(ctx context.Context, o options) ([]Figure, error) {
 		seconds, mib = append(seconds, took.Seconds()), append(mib, bytes/(1<<20))
 	}
 	second := quantile(seconds[1:], 0.5)
-	return []Figure{
+	return []Result{
 		{Name: "create → Ready, first cluster", Value: seconds[0], Unit: "s"},
 		atMost("create → Ready, second cluster", second, "s", 1),
 		{Name: "second cluster / first cluster", Value: second / seconds[0], Unit: "×"},

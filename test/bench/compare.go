@@ -25,33 +25,33 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	if len(o.only) == 0 {
 		o.only = comparedParts
 	}
-	var results [2]map[string][]float64 // of the other binary and of this one, keyed by figure name
-	var order []Figure
+	var samples [2]map[string][]float64 // of the other binary and of this one, keyed by result name
+	var order []Result
 	for round := range compareRounds {
 		for i, executable := range []string{o.against, ""} {
 			if err := os.Setenv("PROA_BIN", executable); err != nil { // read by package cluster
 				return err
 			}
-			figures, err := run(ctx, o)
+			results, err := run(ctx, o)
 			if err != nil {
 				return fmt.Errorf("measure %s: %w", cmp.Or(executable, "the current binary"), err)
 			}
-			if results[i] == nil {
-				results[i] = map[string][]float64{}
+			if samples[i] == nil {
+				samples[i] = map[string][]float64{}
 			}
 			// Components are left out, because their names recur under several totals.
-			figures = slices.DeleteFunc(figures, func(f Figure) bool { return strings.HasPrefix(f.Name, partOf(Figure{}).Name) })
-			for _, f := range figures {
-				results[i][f.Name] = append(results[i][f.Name], f.Value)
+			results = slices.DeleteFunc(results, func(f Result) bool { return strings.HasPrefix(f.Name, partOf(Result{}).Name) })
+			for _, f := range results {
+				samples[i][f.Name] = append(samples[i][f.Name], f.Value)
 			}
-			order = figures
+			order = results
 		}
 		fmt.Fprintf(os.Stderr, "round %d of %d complete\n", round+1, compareRounds)
 	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "FIGURE\tBEFORE\tNOW\tNOW ÷ BEFORE\t")
+	fmt.Fprintln(w, "BENCHMARK\tBEFORE\tNOW\tNOW ÷ BEFORE\t")
 	for _, f := range order {
-		before, now := results[0][f.Name], results[1][f.Name]
+		before, now := samples[0][f.Name], samples[1][f.Name]
 		if len(before) == 0 {
 			continue // the other release has no such result
 		}
@@ -63,7 +63,7 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 }
 
 // change returns "better", "worse" or "" for a result compared with an earlier value.
-func (f Figure) change(before float64) string {
+func (f Result) change(before float64) string {
 	worse := f.Value / before
 	if strings.HasSuffix(f.Unit, "/s") { // more is better
 		worse = before / f.Value

@@ -53,8 +53,8 @@ func (s *containerdSide) memory() float64 {
 	return pssOf(strconv.Itoa(s.status.PID)).all + pssOfRuntime("containerd", s.dir, "sleep")
 }
 
-// besideContainerd compares the cluster with one that has containerd as its runtime.
-func (b *bench) besideContainerd(ctx context.Context) (figures []Figure, err error) {
+// compareWithContainerd compares the cluster with one that has containerd as its runtime.
+func (b *bench) compareWithContainerd(ctx context.Context) (results []Result, err error) {
 	top := filepath.Dir(b.cluster.Data)
 	dir := filepath.Join(top, "runtime")
 	stop, err := startContainerd(context.WithoutCancel(ctx), dir) // it has to stop the pods after an interrupt too

@@ -20,12 +20,12 @@ const (
 )
 
 // creates measures how many ConfigMaps the clients create per second.
-func (b *bench) creates(ctx context.Context) ([]Figure, error) {
+func (b *bench) creates(ctx context.Context) ([]Result, error) {
 	took, err := b.createLoad(ctx, b.client)
 	if err != nil {
 		return nil, err
 	}
-	return []Figure{{Name: "API creates", Value: float64(len(took)) / createWindow.Seconds(), Unit: "1/s"}}, nil
+	return []Result{{Name: "API creates", Value: float64(len(took)) / createWindow.Seconds(), Unit: "1/s"}}, nil
 }
 
 // createLoad returns the milliseconds that each request took.
@@ -54,8 +54,8 @@ func (b *bench) createLoadFor(ctx context.Context, client kubernetes.Interface, 
 	return slices.Concat(took[:]...), err
 }
 
-// besideOfficial puts the same load on the cluster and on kube-apiserver, alternately.
-func (b *bench) besideOfficial(ctx context.Context) ([]Figure, error) {
+// compareWithOfficial puts the same load on the cluster and on kube-apiserver, alternately.
+func (b *bench) compareWithOfficial(ctx context.Context) ([]Result, error) {
 	official := officialServer{dir: filepath.Dir(b.cluster.Data)}
 	defer official.stop()
 	other, err := official.start(ctx, b.cluster)
@@ -73,9 +73,9 @@ func (b *bench) besideOfficial(ctx context.Context) ([]Figure, error) {
 			p50[i], p99[i] = append(p50[i], quantile(took, 0.5)), append(p99[i], quantile(took, 0.99))
 		}
 	}
-	return []Figure{
-		officialPeer.figure("objects created", "1/s", rate[0], rate[1]),
-		officialPeer.figure("create latency, p50", "ms", p50[0], p50[1]),
-		officialPeer.figure("create latency, p99", "ms", p99[0], p99[1]),
+	return []Result{
+		officialPeer.result("objects created", "1/s", rate[0], rate[1]),
+		officialPeer.result("create latency, p50", "ms", p50[0], p50[1]),
+		officialPeer.result("create latency, p99", "ms", p99[0], p99[1]),
 	}, nil
 }

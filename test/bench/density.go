@@ -18,7 +18,7 @@ const (
 )
 
 // density measures one node with many pods, each with a readiness probe every 10 s.
-func (b *bench) density(ctx context.Context) (figures []Figure, err error) {
+func (b *bench) density(ctx context.Context) (results []Result, err error) {
 	each := func(d time.Duration) float64 { return d.Seconds() * 1000 / density }
 	cpu, began := b.cpu(), time.Now()
 	if err := b.createDense(ctx); err != nil {
@@ -28,41 +28,41 @@ func (b *bench) density(ctx context.Context) (figures []Figure, err error) {
 		return nil, err
 	}
 	took, spent := time.Since(began), b.cpu().since(cpu)
-	figures = append(figures,
-		Figure{Name: fmt.Sprintf("%d pods of a Deployment are created and Ready", density), Value: took.Seconds(), Unit: "s"},
-		partOf(Figure{Name: "server CPU per pod", Value: each(spent.server), Unit: "ms"}),
-		Figure{Name: "idle server CPU, with probes", Value: b.idleCPU(), Unit: "cores"})
+	results = append(results,
+		Result{Name: fmt.Sprintf("%d pods of a Deployment are created and Ready", density), Value: took.Seconds(), Unit: "s"},
+		partOf(Result{Name: "server CPU per pod", Value: each(spent.server), Unit: "ms"}),
+		Result{Name: "idle server CPU, with probes", Value: b.idleCPU(), Unit: "cores"})
 	memory, _ := b.pss()
 	began = time.Now()
 	if _, err := b.cluster.Kubectl(ctx, "get", "pods"); err != nil {
-		return figures, err
+		return results, err
 	}
-	figures = append(figures,
-		Figure{Name: "memory of proa's processes (PSS)", Value: memory, Unit: "MiB"},
-		Figure{Name: "kubectl get pods", Value: time.Since(began).Seconds(), Unit: "s"})
+	results = append(results,
+		Result{Name: "memory of proa's processes (PSS)", Value: memory, Unit: "MiB"},
+		Result{Name: "kubectl get pods", Value: time.Since(began).Seconds(), Unit: "s"})
 
 	restart, err := b.killAndRestart(ctx)
 	if err != nil {
-		return figures, err
+		return results, err
 	}
-	figures = append(figures, restart)
+	results = append(results, restart)
 	if err := b.checkDense(ctx); err != nil {
-		return figures, err
+		return results, err
 	}
 
 	cpu, began = b.cpu(), time.Now()
 	if err := b.client.AppsV1().Deployments(metav1.NamespaceDefault).Delete(ctx, densityName, metav1.DeleteOptions{}); err != nil {
-		return figures, err
+		return results, err
 	}
 	if err := b.awaitDense(ctx, 0); err != nil {
-		return figures, err
+		return results, err
 	}
-	return append(figures,
-		Figure{Name: "all are deleted", Value: time.Since(began).Seconds(), Unit: "s"},
-		partOf(Figure{Name: "server CPU per pod", Value: each(b.cpu().since(cpu).server), Unit: "ms"})), nil
+	return append(results,
+		Result{Name: "all are deleted", Value: time.Since(began).Seconds(), Unit: "s"},
+		partOf(Result{Name: "server CPU per pod", Value: each(b.cpu().since(cpu).server), Unit: "ms"})), nil
 }
 
-func (b *bench) killAndRestart(ctx context.Context) (f Figure, err error) {
+func (b *bench) killAndRestart(ctx context.Context) (f Result, err error) {
 	if err := syscall.Kill(b.status.PID, syscall.SIGKILL); err != nil {
 		return f, err
 	}
@@ -70,7 +70,7 @@ func (b *bench) killAndRestart(ctx context.Context) (f Figure, err error) {
 	if err := b.cluster.Up(ctx); err != nil {
 		return f, err
 	}
-	f = Figure{Name: "after kill -9 of the server: node Ready", Value: time.Since(began).Seconds(), Unit: "s"}
+	f = Result{Name: "after kill -9 of the server: node Ready", Value: time.Since(began).Seconds(), Unit: "s"}
 	b.status, err = b.cluster.Status(ctx)
 	return f, err
 }

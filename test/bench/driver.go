@@ -14,7 +14,7 @@ const plainStart = `docker run --detach --name plain --privileged --volume plain
 docker exec plain proa status --wait 2m`
 
 // driverStarts compares `proa up --driver docker` with a plain start of the same image, in turns.
-func driverStarts(ctx context.Context, _ *bench, _ options) (figures []Figure, err error) {
+func driverStarts(ctx context.Context, _ *bench, _ options) (results []Result, err error) {
 	binary, err := cluster.Binary()
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func driverStarts(ctx context.Context, _ *bench, _ options) (figures []Figure, e
 		return nil, err
 	}
 	without, with := quantile(plain, 0.5)/1000, quantile(driven, 0.5)/1000
-	return []Figure{
+	return []Result{
 		{Name: "plain start of the container to node Ready", Value: without, Unit: "s"},
 		{Name: "proa up --driver docker", Value: with, Unit: "s"},
 		partOf(atMost("added by the driver", with-without, "s", 2)),

@@ -26,7 +26,7 @@ const (
 )
 
 // growth measures how the cost of objects, watches and logs grows with their number or length.
-func (b *bench) growth(ctx context.Context) (figures []Figure, err error) {
+func (b *bench) growth(ctx context.Context) (results []Result, err error) {
 	var objects [2]objectCosts
 	var logs, watches [2]float64
 	for i, times := range []int{1, growthFactor} {
@@ -41,13 +41,13 @@ func (b *bench) growth(ctx context.Context) (figures []Figure, err error) {
 		}
 	}
 	grown := func(name string, costs [2]float64) {
-		figures = append(figures, atMost(name, costs[1]/costs[0], "times", growthGoal))
+		results = append(results, atMost(name, costs[1]/costs[0], "times", growthGoal))
 	}
 	grown(fmt.Sprintf("%d times as many objects: time to create them", growthFactor), [2]float64{objects[0].create, objects[1].create})
 	grown("– time to list them", [2]float64{objects[0].list, objects[1].list})
 	grown(fmt.Sprintf("%d times as long a log: time to read it", growthFactor), logs)
 	grown(fmt.Sprintf("%d times as many watches: memory of the server", growthFactor), watches)
-	return figures, nil
+	return results, nil
 }
 
 // objectCosts are times in seconds.

@@ -22,8 +22,8 @@ Two choices favour Kubernetes: its volumes exist beforehand, and the pod is anno
 // absences are how long an object stays missing in each round. They differ, because a backoff's remainder depends on them.
 var absences = []time.Duration{12 * time.Second, 8 * time.Second, 16 * time.Second}
 
-// besideKubernetes times waitSteps on the cluster and on one of upstream's components.
-func besideKubernetes(ctx context.Context, b *bench, o options) (figures []Figure, err error) {
+// compareWithKubernetes times waitSteps on the cluster and on one of upstream's components.
+func compareWithKubernetes(ctx context.Context, b *bench, o options) (results []Result, err error) {
 	top := filepath.Dir(b.cluster.Data)
 	upstream, stop, err := startKubernetes(ctx, filepath.Join(top, "kubernetes"), filepath.Join(top, imageArchive))
 	defer stop()
@@ -46,14 +46,14 @@ func besideKubernetes(ctx context.Context, b *bench, o options) (figures []Figur
 	}
 	sum := atMost("all", 0, "s", 0)
 	for _, step := range waitSteps {
-		f := kubernetesPeer.figure(step.name, "s", own[step.name], other[step.name])
+		f := kubernetesPeer.result(step.name, "s", own[step.name], other[step.name])
 		f.Goal, f.Below = 1, true
-		figures = append(figures, f)
+		results = append(results, f)
 		sum.Value += f.Value
 		sum.Kubernetes += f.Kubernetes
 	}
 	sum.Goal = sum.Kubernetes / 10
-	return append(figures, sum), nil
+	return append(results, sum), nil
 }
 
 // startKubernetes runs test/upstream/cluster.sh and imports an image. The caller calls stop, also after an error.

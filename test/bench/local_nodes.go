@@ -9,14 +9,14 @@ import (
 )
 
 // localNodes compares the cold start times of one-node and three-node clusters, alternating between them.
-func localNodes(ctx context.Context, _ *bench, _ options) ([]Figure, error) {
+func localNodes(ctx context.Context, _ *bench, _ options) ([]Result, error) {
 	var one, three []float64
 	for range 5 {
 		if err := errors.Join(startWithNodes(ctx, "1", &one), startWithNodes(ctx, "3", &three)); err != nil {
 			return nil, err
 		}
 	}
-	return []Figure{
+	return []Result{
 		{Name: "cold start to three nodes Ready", Value: quantile(three, 0.5) / 1000, Unit: "s"},
 		atMost("cold start of three nodes, relative to one", quantile(three, 0.5)/quantile(one, 0.5), "×", 3),
 	}, nil

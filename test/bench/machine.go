@@ -96,24 +96,24 @@ func pssOfRuntime(executable, dir, pause string) float64 {
 // settle is how long memory usage takes to settle after the last work, until its garbage is collected.
 const settle = 15 * time.Second
 
-func (b *bench) memory(context.Context) ([]Figure, error) {
+func (b *bench) memory(context.Context) ([]Result, error) {
 	time.Sleep(settle)
 	total, by := b.pss()
-	figures := []Figure{atMost("idle memory, all processes (PSS)", total, "MiB", 80).withUpstream("690–734")}
+	results := []Result{atMost("idle memory, all processes (PSS)", total, "MiB", 80).withUpstream("690–734")}
 	for _, name := range []string{"proa", "keeper", "pause"} {
 		s := by[name]
-		figures = append(figures, partOf(Figure{Name: name, Value: s.all, Unit: "MiB"}))
+		results = append(results, partOf(Result{Name: name, Value: s.all, Unit: "MiB"}))
 		if name == "proa" {
-			figures = append(figures, partOf(Figure{Name: "proa, anonymous", Value: s.anonymous, Unit: "MiB"}),
-				partOf(Figure{Name: "proa, file-backed", Value: s.file, Unit: "MiB"}))
+			results = append(results, partOf(Result{Name: "proa, anonymous", Value: s.anonymous, Unit: "MiB"}),
+				partOf(Result{Name: "proa, file-backed", Value: s.file, Unit: "MiB"}))
 		}
 	}
-	return figures, nil
+	return results, nil
 }
 
 // memoryPerPod measures the memory per pod against a node without pods, shortly after all are Ready. It excludes the
 // binaries' pages, which the server releases on its own schedule.
-func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
+func (b *bench) memoryPerPod(ctx context.Context) ([]Result, error) {
 	const pods = 30
 	anonymous := func() (total float64) {
 		time.Sleep(settle)
@@ -132,11 +132,11 @@ func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 	if _, err := b.delete(ctx, names...); err != nil {
 		return nil, err
 	}
-	return []Figure{atMost("memory overhead per pod (PSS)", (after-before)/pods, "MiB", 0.3).withUpstream("3.7")}, nil
+	return []Result{atMost("memory overhead per pod (PSS)", (after-before)/pods, "MiB", 0.3).withUpstream("3.7")}, nil
 }
 
 // idle measures the CPU time of a node whose pods do nothing.
-func (b *bench) idle(ctx context.Context) ([]Figure, error) {
+func (b *bench) idle(ctx context.Context) ([]Result, error) {
 	const pods, window = 10, 2 * time.Minute // long enough for at least one garbage collection
 	names, _, err := b.runPods(ctx, pods)
 	if err != nil {
@@ -147,11 +147,11 @@ func (b *bench) idle(ctx context.Context) ([]Figure, error) {
 	time.Sleep(window)
 	share := b.cpu().since(before).all().Seconds() / window.Seconds()
 	_, err = b.delete(ctx, names...)
-	return []Figure{atMost(fmt.Sprintf("idle CPU with %d pods", pods), share*100, "% of a core", 0.5)}, err
+	return []Result{atMost(fmt.Sprintf("idle CPU with %d pods", pods), share*100, "% of a core", 0.5)}, err
 }
 
 // churn measures how much memory is retained after many pods are created and deleted.
-func (b *bench) churn(ctx context.Context) ([]Figure, error) {
+func (b *bench) churn(ctx context.Context) ([]Result, error) {
 	const rounds, pods, rest = 18, 100, 15 * time.Minute // long enough for every informer to restart its watch
 	time.Sleep(settle)
 	before, _ := b.pss()
@@ -162,7 +162,7 @@ func (b *bench) churn(ctx context.Context) ([]Figure, error) {
 	}
 	time.Sleep(rest)
 	after, _ := b.pss()
-	return []Figure{atMost(fmt.Sprintf("memory %.0f minutes after %d pods were created and deleted (PSS)", rest.Minutes(), rounds*pods), after/before, "× before", 1.3)}, nil
+	return []Result{atMost(fmt.Sprintf("memory %.0f minutes after %d pods were created and deleted (PSS)", rest.Minutes(), rounds*pods), after/before, "× before", 1.3)}, nil
 }
 
 // spent is CPU time used so far.

@@ -65,7 +65,7 @@ func main() {
 	}
 	report := Report{Date: time.Now().UTC().Format(time.RFC3339), Commit: commit(ctx), Machine: machine(), Command: commandLine(), nodes: o.nodes}
 	var err error
-	report.Figures, err = run(ctx, o)
+	report.Results, err = run(ctx, o)
 	// Print the partial results even after a failure.
 	e := json.NewEncoder(os.Stdout)
 	e.SetIndent("", "  ")
@@ -113,35 +113,35 @@ func isComma(r rune) bool { return r == ',' }
 // part is a group of benchmarks that run together, in order.
 type part struct {
 	name      string
-	measure   func(context.Context, *bench, options) ([]Figure, error)
+	measure   func(context.Context, *bench, options) ([]Result, error)
 	onRequest bool // only if -only names it
 }
 
 var parts = []part{
-	{name: "memory", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.memory(ctx) }},
+	{name: "memory", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.memory(ctx) }},
 	{name: "observe", measure: observeOverhead}, // before the first pod
-	{name: "pods", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.oneByOne(ctx, o.rounds) }},
-	{name: "idle", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.idle(ctx) }},
-	{name: "delete", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.deletions(ctx) }},
-	{name: "perpod", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.memoryPerPod(ctx) }},
-	{name: "creates", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.creates(ctx) }},
-	{name: "burst", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.allBursts(ctx, o.bursts) }},
-	{name: "podman", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besidePodman(ctx) }},
-	{name: "containerd", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideContainerd(ctx) }},
-	{name: "kube-apiserver", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideOfficial(ctx) }, onRequest: true},
-	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideKubeProxy(ctx) }},
+	{name: "pods", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.oneByOne(ctx, o.rounds) }},
+	{name: "idle", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.idle(ctx) }},
+	{name: "delete", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.deletions(ctx) }},
+	{name: "perpod", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.memoryPerPod(ctx) }},
+	{name: "creates", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.creates(ctx) }},
+	{name: "burst", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.allBursts(ctx, o.bursts) }},
+	{name: "podman", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.compareWithPodman(ctx) }},
+	{name: "containerd", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.compareWithContainerd(ctx) }},
+	{name: "kube-apiserver", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.compareWithOfficial(ctx) }, onRequest: true},
+	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.compareWithKubeProxy(ctx) }},
 	// The next parts enlarge the heap, so they follow the comparisons of memory.
-	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.growth(ctx) }},
-	{name: "kubernetes", measure: besideKubernetes},
+	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.growth(ctx) }},
+	{name: "kubernetes", measure: compareWithKubernetes},
 	{name: "nodes", measure: localNodes},
 	{name: "driver", measure: driverStarts},
-	{name: "push", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.pushes(ctx) }},
-	{name: "pull", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.pulls(ctx, o) }, onRequest: true},
-	{name: "cache", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.cachedPods(ctx, o) }, onRequest: true},
-	{name: "template", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.templates(ctx, o) }, onRequest: true},
-	{name: "churn", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.churn(ctx) }, onRequest: true},
-	{name: "density", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.density(ctx) }, onRequest: true},
-	{name: "scale", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.scale(ctx, o) }, onRequest: true},
+	{name: "push", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.pushes(ctx) }},
+	{name: "pull", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.pulls(ctx, o) }, onRequest: true},
+	{name: "cache", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.cachedPods(ctx, o) }, onRequest: true},
+	{name: "template", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.templates(ctx, o) }, onRequest: true},
+	{name: "churn", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.churn(ctx) }, onRequest: true},
+	{name: "density", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.density(ctx) }, onRequest: true},
+	{name: "scale", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.scale(ctx, o) }, onRequest: true},
 }
 
 func partNames() []string {
@@ -154,7 +154,7 @@ func partNames() []string {
 
 func (o options) wants(name string) bool { return len(o.only) == 0 || slices.Contains(o.only, name) }
 
-func run(ctx context.Context, o options) (figures []Figure, err error) {
+func run(ctx context.Context, o options) (results []Result, err error) {
 	dir, err := os.MkdirTemp("", "proa-bench-")
 	if err != nil {
 		return nil, err
@@ -179,13 +179,13 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 	if err != nil {
 		return nil, err
 	}
-	figures = append(figures, starts...)
+	results = append(results, starts...)
 	if err := importImage(ctx, c, dir); err != nil {
-		return figures, err
+		return results, err
 	}
 	b, err := newBench(context.WithoutCancel(ctx), c) // the watch must still observe pod deletions after an interrupt
 	if err != nil {
-		return figures, err
+		return results, err
 	}
 	for _, p := range parts {
 		if !o.wants(p.name) || p.onRequest && len(o.only) == 0 {
@@ -193,23 +193,23 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 		}
 		stop, err := b.profile(ctx, o.profiles, p.name)
 		if err != nil {
-			return figures, err
+			return results, err
 		}
 		more, err := p.measure(ctx, b, o)
 		for _, f := range more {
 			f.Part = p.name
-			figures = append(figures, f)
+			results = append(results, f)
 		}
 		if err = errors.Join(err, stop()); err != nil {
-			return figures, fmt.Errorf("%s: %w", p.name, err)
+			return results, fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	return figures, nil
+	return results, nil
 }
 
 // measureStarts starts the cluster and leaves it running. If wanted, it returns the median wall times of the whole
 // `proa up` command.
-func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figure, error) {
+func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Result, error) {
 	if err := c.Up(ctx); err != nil || !wanted {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figu
 			return nil, err
 		}
 	}
-	return []Figure{
+	return []Result{
 		atMost("cold start to node Ready", quantile(empty, 0.5)/1000, "s", 0.3).withUpstream("5.3–8.2"),
 		atMost("restart to node Ready", quantile(warm, 0.5)/1000, "s", 0.3),
 	}, nil

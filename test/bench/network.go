@@ -63,9 +63,9 @@ type networkBench struct {
 	closers  []func() error
 }
 
-// besideKubeProxy sends the same load through proa's services, through kube-proxy's, and to a server on the node,
+// compareWithKubeProxy sends the same load through proa's services, through kube-proxy's, and to a server on the node,
 // alternately.
-func (b *bench) besideKubeProxy(ctx context.Context) (figures []Figure, err error) {
+func (b *bench) compareWithKubeProxy(ctx context.Context) (results []Result, err error) {
 	n := &networkBench{bench: b, dir: filepath.Join(filepath.Dir(b.cluster.Data), "network")}
 	defer func() { err = errors.Join(err, n.close()) }()
 	if err := n.prepare(ctx); err != nil {
@@ -75,20 +75,20 @@ func (b *bench) besideKubeProxy(ctx context.Context) (figures []Figure, err erro
 	if err != nil {
 		return nil, err
 	}
-	figures = append([]Figure{compared("TCP throughput of one connection", "Gbit/s", few.throughput)}, few.figures("")...)
+	results = append([]Result{compared("TCP throughput of one connection", "Gbit/s", few.throughput)}, few.results("")...)
 	if err := n.createServices(ctx, manyServices-2); err != nil {
-		return figures, fmt.Errorf("create services: %w", err)
+		return results, fmt.Errorf("create services: %w", err)
 	}
 	many, err := n.measure(ctx, byKubeProxy, false)
 	if err != nil {
-		return figures, err
+		return results, err
 	}
-	figures = append(figures, many.figures(fmt.Sprintf(", %d services", manyServices))...)
+	results = append(results, many.results(fmt.Sprintf(", %d services", manyServices))...)
 	setUp, err := attachTimes(ctx, filepath.Join(n.dir, "attach"))
 	if err != nil {
-		return figures, fmt.Errorf("set up the network of a pod: %w", err)
+		return results, fmt.Errorf("set up the network of a pod: %w", err)
 	}
-	return append(figures, compared("pod network setup", "ms", [routeCount][]float64{byProa: setUp})), nil
+	return append(results, compared("pod network setup", "ms", [routeCount][]float64{byProa: setUp})), nil
 }
 
 func (n *networkBench) close() (err error) {

@@ -33,11 +33,11 @@ func TestLastAddr(t *testing.T) {
 
 func TestTheNetworkHasItsOwnSection(t *testing.T) {
 	setUp := compared("a pod has a network", "ms", [routeCount][]float64{byProa: {2, 1, 4}})
-	network := Report{Figures: []Figure{
+	network := Report{Results: []Result{
 		compared("connections", "1/s", [routeCount][]float64{{9000, 10000, 12000}, {8000, 8000, 9000}, {20000, 20000, 20000}}),
 		setUp,
 	}}
-	page := Report{Figures: []Figure{{Name: "start", Value: 1, Unit: "s"}}}.update("")
+	page := Report{Results: []Result{{Name: "start", Value: 1, Unit: "s"}}}.update("")
 	page = network.update(network.update(page))
 	for text, want := range map[string]int{
 		"| start |": 1, "## Services compared": 1,

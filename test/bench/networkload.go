@@ -18,9 +18,9 @@ import (
 // networkLaps holds each round's measurements, by route.
 type networkLaps struct{ throughput, rate, p50, p99, change [routeCount][]float64 }
 
-// figures returns all results except the throughput, with the suffix with appended to their names.
-func (l networkLaps) figures(with string) []Figure {
-	return []Figure{
+// results returns all results except the throughput, with the suffix with appended to their names.
+func (l networkLaps) results(with string) []Result {
+	return []Result{
 		compared("new HTTP connections"+with, "1/s", l.rate),
 		compared("request latency, p50"+with, "ms", l.p50),
 		compared("request latency, p99"+with, "ms", l.p99),

@@ -12,8 +12,8 @@ type networkRounds struct {
 	Host      []float64 `json:"host,omitempty"`
 }
 
-func compared(name, unit string, rounds [routeCount][]float64) Figure {
-	return Figure{
+func compared(name, unit string, rounds [routeCount][]float64) Result {
+	return Result{
 		Name: name, Unit: unit, Value: quantile(rounds[byProa], 0.5),
 		Network: &networkRounds{Proa: rounds[byProa], KubeProxy: rounds[byKubeProxy], Host: rounds[byHost]},
 	}
@@ -22,28 +22,28 @@ func compared(name, unit string, rounds [routeCount][]float64) Figure {
 var networkColumns = []string{"proa", "kube-proxy", "loopback", "proa ÷ kube-proxy", "proa ÷ loopback"}
 
 // networkCells returns the medians with the lowest and the highest round, and the ratios of the medians.
-func (f Figure) networkCells() []string {
+func (f Result) networkCells() []string {
 	n := f.Network
 	return []string{
 		f.spread(n.Proa), f.spread(n.KubeProxy), f.spread(n.Host), f.ratio(n.KubeProxy), f.ratio(n.Host),
 	}
 }
 
-func (f Figure) spread(rounds []float64) string {
+func (f Result) spread(rounds []float64) string {
 	if len(rounds) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s (%s–%s)", quantity(quantile(rounds, 0.5), f.Unit), rounded(slices.Min(rounds)), rounded(slices.Max(rounds)))
 }
 
-func (f Figure) ratio(rounds []float64) string {
+func (f Result) ratio(rounds []float64) string {
 	if len(rounds) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%.2f", f.Value/quantile(rounds, 0.5))
 }
 
-func networkSection(figures []Figure) section {
+func networkSection(results []Result) section {
 	method := fmt.Sprintf(`A client pod connects to a server pod through a Service's cluster IP, alternately through proa's rules and through those of kube-proxy (same Kubernetes
 version, nftables mode). The baseline is a client and server on the node's loopback interface. kube-proxy reads the Services from proa's API server and has
 a network namespace with no other rules, to which both pods have a second link. proa's results include its rules for NetworkPolicies, host ports and other
@@ -52,7 +52,7 @@ firewalls. Each result is the median of %d rounds (%d for the last row) of %s, w
 %d clients open a new connection for each HTTP request: as fast as they can for the connection rate, and %d times per second in total for the latencies.
 The endpoint update latency runs from the API request until a new connection reaches the new endpoint.`, networkTurns, attachRounds, networkWindow, networkClients, networkRate)
 	s := section{title: "Services compared with kube-proxy", method: method, columns: networkColumns}
-	for _, f := range figures {
+	for _, f := range results {
 		s.rows = append(s.rows, append([]string{f.Name}, f.networkCells()...))
 	}
 	return s

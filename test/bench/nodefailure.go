@@ -20,7 +20,7 @@ const (
 
 // nodeFailure stops the heartbeat of a node with 100 pods, and measures the time from NotReady until their replacements
 // run on another node. The pods tolerate an unreachable node for one second instead of five minutes.
-func (b *bench) nodeFailure(ctx context.Context, _ options) ([]Figure, error) {
+func (b *bench) nodeFailure(ctx context.Context, _ options) ([]Result, error) {
 	fail, err := b.startKwok(ctx, failingLabel)
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (b *bench) nodeFailure(ctx context.Context, _ options) ([]Figure, error) {
 	if err := b.awaitMovedPods(ctx, true); err != nil {
 		return nil, err
 	}
-	return []Figure{{Name: fmt.Sprintf("%d pods rescheduled after their node is NotReady", movedPods), Value: time.Since(began).Seconds(), Unit: "s"}}, nil
+	return []Result{{Name: fmt.Sprintf("%d pods rescheduled after their node is NotReady", movedPods), Value: time.Since(began).Seconds(), Unit: "s"}}, nil
 }
 
 // createFailingNodes creates the failing node and a cordoned spare, and waits until both are Ready.

@@ -30,7 +30,7 @@ var observedLoads = [...]string{"DNS queries", "new connections", "API creates"}
 
 // observeOverhead measures what recording pods' failures costs. No other cluster may have started a container in the last
 // minutes, because its tracepoint would slow both sides.
-func observeOverhead(ctx context.Context, b *bench, _ options) (figures []Figure, err error) {
+func observeOverhead(ctx context.Context, b *bench, _ options) (results []Result, err error) {
 	dir := filepath.Dir(b.cluster.Data)
 	httpload := filepath.Join(dir, "httpload")
 	root, err := checkout.Root()
@@ -53,10 +53,10 @@ func observeOverhead(ctx context.Context, b *bench, _ options) (figures []Figure
 		}
 	}
 	for i, name := range observedLoads {
-		figures = append(figures, atMost("observation overhead, "+name, quantile(losses[i], 0.5), "%", observeGoal),
-			partOf(Figure{Name: "spread, " + name, Value: (quantile(losses[i], 0.75) - quantile(losses[i], 0.25)) / 2, Unit: "%"}))
+		results = append(results, atMost("observation overhead, "+name, quantile(losses[i], 0.5), "%", observeGoal),
+			partOf(Result{Name: "spread, " + name, Value: (quantile(losses[i], 0.75) - quantile(losses[i], 0.25)) / 2, Unit: "%"}))
 	}
-	return figures, nil
+	return results, nil
 }
 
 // observedRates returns the throughput of each load in a new cluster.

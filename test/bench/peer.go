@@ -103,7 +103,7 @@ func awaitLog(ctx context.Context, s side) error {
 }
 
 // inTurns runs the same workload alternately on the cluster and on a peer, so that changes in host speed affect both.
-func (b *bench) inTurns(ctx context.Context, p peer, other side) ([]Figure, error) {
+func (b *bench) inTurns(ctx context.Context, p peer, other side) ([]Result, error) {
 	sides := [2]side{&ownSide{bench: b}, other}
 	var times [2]laps
 	var bursts [2][]float64
@@ -125,15 +125,15 @@ func (b *bench) inTurns(ctx context.Context, p peer, other side) ([]Figure, erro
 			return nil, err
 		}
 	}
-	compare := func(name string, of func(laps) []float64) Figure {
-		return p.figure(name, "ms", of(times[0]), of(times[1]))
+	compare := func(name string, of func(laps) []float64) Result {
+		return p.result(name, "ms", of(times[0]), of(times[1]))
 	}
-	return []Figure{
+	return []Result{
 		compare("create and start a pod", func(l laps) []float64 { return l.start }),
-		p.figure(fmt.Sprintf("%d pods created and started concurrently", peerPods), "ms", bursts[0], bursts[1]),
+		p.result(fmt.Sprintf("%d pods created and started concurrently", peerPods), "ms", bursts[0], bursts[1]),
 		compare("delete a pod that exits on TERM", func(l laps) []float64 { return l.stop }),
 		compare("`exec POD true`", func(l laps) []float64 { return l.exec }),
 		compare("`logs POD`, 1 MB", func(l laps) []float64 { return l.logs }),
-		p.figure(fmt.Sprintf("memory with %d idle pods (PSS)", peerPods), "MiB", memory[:1], memory[1:]),
+		p.result(fmt.Sprintf("memory with %d idle pods (PSS)", peerPods), "MiB", memory[:1], memory[1:]),
 	}, nil
 }

@@ -37,8 +37,8 @@ events_logger = "file"
 network_config_dir = %q
 `
 
-// besidePodman compares the cluster with podman.
-func (b *bench) besidePodman(ctx context.Context) (figures []Figure, err error) {
+// compareWithPodman compares the cluster with podman.
+func (b *bench) compareWithPodman(ctx context.Context) (results []Result, err error) {
 	dir := filepath.Dir(b.cluster.Data)
 	p, err := newPodman(ctx, filepath.Join(dir, "podman"), filepath.Join(dir, imageArchive))
 	if err != nil {

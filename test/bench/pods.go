@@ -145,7 +145,7 @@ func (b *bench) delete(ctx context.Context, names ...string) (last time.Time, er
 	return b.await(ctx, b.gone, names...)
 }
 
-func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Figure, error) {
+func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Result, error) {
 	before := b.cpu()
 	var took []float64
 	for range rounds {
@@ -165,17 +165,17 @@ func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Figure, error) {
 	}
 	spent := b.cpu().since(before)
 	each := func(d time.Duration) float64 { return d.Seconds() * 1000 / float64(rounds) }
-	return []Figure{
+	return []Result{
 		atMost("create → Ready, p50", quantile(took, 0.5), "ms", 20).withUpstream("840–1,060"),
 		atMost("create → Ready, p99", quantile(took, 0.99), "ms", 50).withUpstream("1,325"),
 		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 40).withUpstream("970"),
-		partOf(Figure{Name: "server", Value: each(spent.server), Unit: "ms"}),
-		partOf(Figure{Name: "keeper", Value: each(spent.keeper), Unit: "ms"}),
-		partOf(Figure{Name: "container setup", Value: each(spent.children), Unit: "ms"}),
+		partOf(Result{Name: "server", Value: each(spent.server), Unit: "ms"}),
+		partOf(Result{Name: "keeper", Value: each(spent.keeper), Unit: "ms"}),
+		partOf(Result{Name: "container setup", Value: each(spent.children), Unit: "ms"}),
 	}, nil
 }
 
-func (b *bench) deletions(ctx context.Context) ([]Figure, error) {
+func (b *bench) deletions(ctx context.Context) ([]Result, error) {
 	var took []float64
 	for range 5 {
 		name, err := b.create(ctx, true)
@@ -193,18 +193,18 @@ func (b *bench) deletions(ctx context.Context) ([]Figure, error) {
 		}
 		took = append(took, at.Sub(began).Seconds())
 	}
-	return []Figure{atMost("delete → gone, grace 1 s, TERM ignored, p50", quantile(took, 0.5), "s", 1.1).withUpstream("3.2–4.8")}, nil
+	return []Result{atMost("delete → gone, grace 1 s, TERM ignored, p50", quantile(took, 0.5), "s", 1.1).withUpstream("3.2–4.8")}, nil
 }
 
-func (b *bench) allBursts(ctx context.Context, sizes []int) (figures []Figure, err error) {
+func (b *bench) allBursts(ctx context.Context, sizes []int) (results []Result, err error) {
 	for _, n := range sizes {
 		f, err := b.burst(ctx, n)
 		if err != nil {
-			return figures, err
+			return results, err
 		}
-		figures = append(figures, f)
+		results = append(results, f)
 	}
-	return figures, nil
+	return results, nil
 }
 
 // runPods creates pods that sleep, and returns when the last one was Ready.
@@ -219,17 +219,17 @@ func (b *bench) runPods(ctx context.Context, n int) (names []string, last time.T
 	return names, last, err
 }
 
-func (b *bench) burst(ctx context.Context, n int) (Figure, error) {
+func (b *bench) burst(ctx context.Context, n int) (Result, error) {
 	began := time.Now()
 	names, last, err := b.runPods(ctx, n)
 	if err != nil {
-		return Figure{}, err
+		return Result{}, err
 	}
 	rate := float64(n) / last.Sub(began).Seconds()
 	if _, err := b.delete(ctx, names...); err != nil {
-		return Figure{}, err
+		return Result{}, err
 	}
-	f := Figure{Name: fmt.Sprintf("pods/s in a burst of %d", n), Value: rate, Unit: "1/s"}
+	f := Result{Name: fmt.Sprintf("pods/s in a burst of %d", n), Value: rate, Unit: "1/s"}
 	switch n {
 	case 30:
 		f = f.withUpstream("1.9–2.2")

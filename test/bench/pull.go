@@ -29,7 +29,7 @@ type puller struct {
 }
 
 // pulls compares `proa image pull` with podman, containerd and a shell pipeline, and on a slow link with the download alone.
-func (b *bench) pulls(ctx context.Context, o options) (figures []Figure, err error) {
+func (b *bench) pulls(ctx context.Context, o options) (results []Result, err error) {
 	dir := filepath.Join(filepath.Dir(b.cluster.Data), "pull")
 	registry, err := b.pullRegistry(o.imageMiB)
 	if err != nil {
@@ -54,7 +54,7 @@ func (b *bench) pulls(ctx context.Context, o options) (figures []Figure, err err
 	if err != nil {
 		return nil, err
 	}
-	figures = append([]Figure{
+	results = append([]Result{
 		{Name: "compressed size", Value: registry.compressedMiB(), Unit: "MiB"},
 		{Name: "unpacked size", Value: float64(o.imageMiB), Unit: "MiB"},
 		{Name: "server CPU per pull", Value: quantile(cpu, 0.5), Unit: "s"},
@@ -63,25 +63,25 @@ func (b *bench) pulls(ctx context.Context, o options) (figures []Figure, err err
 	defer registry.limit(0)
 	download := &puller{name: "the download", goal: 1.15, pull: forEachLayer(registry, `curl -fsS --noproxy '*' -o /dev/null "$1"`, dir), clean: func(context.Context) error { return nil }}
 	slow, err := comparePulls(ctx, fmt.Sprintf(" at %d Mbit/s", linkMbits), 1, own, append(others, download))
-	return append(figures, slow...), err
+	return append(results, slow...), err
 }
 
 // comparePulls returns the time of each puller, and the ratio of own to each of the others.
-func comparePulls(ctx context.Context, suffix string, rounds int, own *puller, others []*puller) ([]Figure, error) {
+func comparePulls(ctx context.Context, suffix string, rounds int, own *puller, others []*puller) ([]Result, error) {
 	seconds, err := alternate(ctx, rounds, append([]*puller{own}, others...))
 	if err != nil {
 		return nil, err
 	}
 	median := func(p *puller) float64 { return quantile(seconds[p], 0.5) }
-	figures := []Figure{{Name: own.name + suffix, Value: median(own), Unit: "s"}}
+	results := []Result{{Name: own.name + suffix, Value: median(own), Unit: "s"}}
 	for _, p := range others {
-		ratio := Figure{Name: "proa / " + p.name + suffix, Value: median(own) / median(p), Unit: "×"}
+		ratio := Result{Name: "proa / " + p.name + suffix, Value: median(own) / median(p), Unit: "×"}
 		if p.goal > 0 {
 			ratio = atMost(ratio.Name, ratio.Value, ratio.Unit, p.goal)
 		}
-		figures = append(figures, Figure{Name: p.name + suffix, Value: median(p), Unit: "s"}, ratio)
+		results = append(results, Result{Name: p.name + suffix, Value: median(p), Unit: "s"}, ratio)
 	}
-	return figures, nil
+	return results, nil
 }
 
 // alternate measures the pullers in alternating rounds. Each pull starts and ends with no dirty pages.

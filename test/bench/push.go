@@ -52,7 +52,7 @@ type devLoop struct {
 }
 
 // pushes measures the time from a push to the new code's first response, in a dedicated cluster.
-func (b *bench) pushes(ctx context.Context) (_ []Figure, err error) {
+func (b *bench) pushes(ctx context.Context) (_ []Result, err error) {
 	c, err := cluster.New(filepath.Join(filepath.Dir(b.cluster.Data), "push"))
 	if err != nil {
 		return nil, err
@@ -66,10 +66,10 @@ func (b *bench) pushes(ctx context.Context) (_ []Figure, err error) {
 		return nil, err
 	}
 	median := func(times []float64) float64 { return quantile(times[1:], 0.5) } // the first round also pushes the base layer
-	return []Figure{
+	return []Result{
 		atMost("push of a 10 MB layer to the new code responding", median(l.total), "ms", 500),
-		partOf(Figure{Name: "the push, with unpacking", Value: median(l.push), Unit: "ms"}),
-		partOf(Figure{Name: "kubectl rollout restart", Value: median(l.restart), Unit: "ms"}),
+		partOf(Result{Name: "the push, with unpacking", Value: median(l.push), Unit: "ms"}),
+		partOf(Result{Name: "kubectl rollout restart", Value: median(l.restart), Unit: "ms"}),
 	}, nil
 }
 

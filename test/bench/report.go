@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Figure is one result.
-type Figure struct {
+// Result is the outcome of one benchmark.
+type Result struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
@@ -37,26 +37,26 @@ type Figure struct {
 	Network *networkRounds `json:"network,omitempty"`
 }
 
-func atMost(name string, value float64, unit string, goal float64) Figure {
-	return Figure{Name: name, Value: value, Unit: unit, Goal: goal, Below: true}
+func atMost(name string, value float64, unit string, goal float64) Result {
+	return Result{Name: name, Value: value, Unit: unit, Goal: goal, Below: true}
 }
 
-func atLeast(name string, value float64, unit string, goal float64) Figure {
-	return Figure{Name: name, Value: value, Unit: unit, Goal: goal}
+func atLeast(name string, value float64, unit string, goal float64) Result {
+	return Result{Name: name, Value: value, Unit: unit, Goal: goal}
 }
 
-func (f Figure) withUpstream(upstream string) Figure {
+func (f Result) withUpstream(upstream string) Result {
 	f.Upstream = upstream
 	return f
 }
 
-// partOf makes f a part of the figure above it.
-func partOf(f Figure) Figure {
+// partOf makes f a part of the result above it.
+func partOf(f Result) Result {
 	f.Name = "  of it " + f.Name
 	return f
 }
 
-func (f Figure) goal() string {
+func (f Result) goal() string {
 	switch {
 	case f.Goal == 0:
 		return ""
@@ -66,7 +66,7 @@ func (f Figure) goal() string {
 	return fmt.Sprintf("≥ %g", f.Goal)
 }
 
-func (f Figure) met() string {
+func (f Result) met() string {
 	switch {
 	case f.Goal == 0:
 		return ""
@@ -82,7 +82,7 @@ type Report struct {
 	Commit  string   `json:"commit"`
 	Machine string   `json:"machine"`
 	Command string   `json:"command"`
-	Figures []Figure `json:"figures"`
+	Results []Result `json:"figures"`
 
 	nodes int // simulated nodes
 }
@@ -91,13 +91,13 @@ func (r Report) table(to io.Writer) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	alone, network := r.split()
 	if len(alone) > 0 {
-		fmt.Fprintln(w, "FIGURE\tVALUE\tGOAL\t\tUPSTREAM")
+		fmt.Fprintln(w, "BENCHMARK\tVALUE\tGOAL\t\tUPSTREAM")
 	}
 	for _, f := range alone {
 		fmt.Fprintf(w, "%s\t%.4g %s\t%s\t%s\t%s\n", f.Name, f.Value, f.Unit, f.goal(), f.met(), f.Upstream)
 	}
 	for _, p := range peers {
-		p.table(w, r.Figures)
+		p.table(w, r.Results)
 	}
 	if len(network) > 0 {
 		w.Flush()
@@ -110,8 +110,8 @@ func (r Report) table(to io.Writer) {
 }
 
 // split returns the proa-only results and the network results.
-func (r Report) split() (alone, network []Figure) {
-	for _, f := range r.Figures {
+func (r Report) split() (alone, network []Result) {
+	for _, f := range r.Results {
 		switch {
 		case f.Network != nil:
 			network = append(network, f)

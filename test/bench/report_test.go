@@ -15,9 +15,9 @@ func TestThePageHasOneCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range []Report{
-		{Commit: "old", Figures: []Figure{{Name: "outdated", Part: "churn"}}},
-		{Commit: "new", nodes: 10, Figures: []Figure{{Name: "replaced"}, {Name: "small", Part: "scale"}, {Name: "a pod", Value: 40, Podman: 400, Unit: "ms"}}},
-		{Commit: "new", nodes: 50, Figures: []Figure{{Name: "start"}, {Name: "large", Part: "scale"}}},
+		{Commit: "old", Results: []Result{{Name: "outdated", Part: "churn"}}},
+		{Commit: "new", nodes: 10, Results: []Result{{Name: "replaced"}, {Name: "small", Part: "scale"}, {Name: "a pod", Value: 40, Podman: 400, Unit: "ms"}}},
+		{Commit: "new", nodes: 50, Results: []Result{{Name: "start"}, {Name: "large", Part: "scale"}}},
 	} {
 		if err := r.writePage(path); err != nil {
 			t.Fatal(err)
@@ -47,15 +47,15 @@ func TestPrecision(t *testing.T) {
 
 func TestChange(t *testing.T) {
 	for _, c := range []struct {
-		figure Figure
+		result Result
 		before float64
 		want   string
 	}{
-		{Figure{Value: 120, Unit: "ms"}, 100, "worse"}, {Figure{Value: 110, Unit: "ms"}, 100, ""}, {Figure{Value: 80, Unit: "ms"}, 100, "better"},
-		{Figure{Value: 120, Unit: "1/s"}, 100, "better"}, {Figure{Value: 80, Unit: "1/s"}, 100, "worse"},
+		{Result{Value: 120, Unit: "ms"}, 100, "worse"}, {Result{Value: 110, Unit: "ms"}, 100, ""}, {Result{Value: 80, Unit: "ms"}, 100, "better"},
+		{Result{Value: 120, Unit: "1/s"}, 100, "better"}, {Result{Value: 80, Unit: "1/s"}, 100, "worse"},
 	} {
-		if got := c.figure.change(c.before); got != c.want {
-			t.Errorf("%+v after %g: %q, want %q", c.figure, c.before, got, c.want)
+		if got := c.result.change(c.before); got != c.want {
+			t.Errorf("%+v after %g: %q, want %q", c.result, c.before, got, c.want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ const (
 )
 
 // scale measures the control plane with simulated nodes, and with pods of Deployments on them.
-func (b *bench) scale(ctx context.Context, o options) (figures []Figure, err error) {
+func (b *bench) scale(ctx context.Context, o options) (results []Result, err error) {
 	stop, err := b.startKwok(ctx, simulatedLabel)
 	if err != nil {
 		return nil, err
@@ -35,36 +35,36 @@ func (b *bench) scale(ctx context.Context, o options) (figures []Figure, err err
 		return nil, fmt.Errorf("nodes: %w", err)
 	}
 	idle := b.idleCPU()
-	figures = append(figures, Figure{Name: fmt.Sprintf("idle with %d simulated nodes", o.nodes), Value: idle, Unit: "cores"})
+	results = append(results, Result{Name: fmt.Sprintf("idle with %d simulated nodes", o.nodes), Value: idle, Unit: "cores"})
 	before, err := b.requestDurations(ctx)
 	if err != nil {
-		return figures, err
+		return results, err
 	}
-	for _, step := range []func(context.Context, options) ([]Figure, error){b.scheduling, b.listing, b.rollingUpdate, b.nodeFailure} {
+	for _, step := range []func(context.Context, options) ([]Result, error){b.scheduling, b.listing, b.rollingUpdate, b.nodeFailure} {
 		more, err := step(ctx, o)
-		figures = append(figures, more...)
+		results = append(results, more...)
 		if err != nil {
-			return figures, err
+			return results, err
 		}
 	}
 	after, err := b.requestDurations(ctx)
 	if err != nil {
-		return figures, err
+		return results, err
 	}
-	figures = append(figures, after.since(before).figures()...)
+	results = append(results, after.since(before).results()...)
 	idle = b.idleCPU()
 	memory, _ := b.pss()
-	figures = append(figures,
-		Figure{Name: fmt.Sprintf("idle with %d pods", o.pods), Value: idle, Unit: "cores"},
-		Figure{Name: fmt.Sprintf("memory with %d pods (PSS)", o.pods), Value: memory, Unit: "MiB"})
+	results = append(results,
+		Result{Name: fmt.Sprintf("idle with %d pods", o.pods), Value: idle, Unit: "cores"},
+		Result{Name: fmt.Sprintf("memory with %d pods (PSS)", o.pods), Value: memory, Unit: "MiB"})
 	restart, err := b.killAndRestart(ctx)
 	if err != nil {
-		return figures, err
+		return results, err
 	}
 	time.Sleep(30 * time.Second) // kwok lists everything again
-	figures = append(figures, restart)
+	results = append(results, restart)
 	more, err := b.workloads(ctx, o)
-	return append(figures, more...), err
+	return append(results, more...), err
 }
 
 // idleCPU returns how many cores the server uses when nothing changes.
@@ -77,7 +77,7 @@ func (b *bench) idleCPU() float64 {
 }
 
 // scheduling creates Deployments and waits until all their pods have a node, and until all are available.
-func (b *bench) scheduling(ctx context.Context, o options) ([]Figure, error) {
+func (b *bench) scheduling(ctx context.Context, o options) ([]Result, error) {
 	namespace := &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: scaleNamespace}}
 	if _, err := b.client.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{}); err != nil {
 		return nil, err
@@ -106,16 +106,16 @@ func (b *bench) scheduling(ctx context.Context, o options) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	figures := []Figure{
+	results := []Result{
 		{Name: fmt.Sprintf("pods/s scheduled, %d pods of Deployments on %d nodes", o.pods, o.nodes), Value: float64(o.pods) / time.Since(began).Seconds(), Unit: "1/s"},
 		{Name: "server CPU per pod, until all are scheduled", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
 	}
 	if err := b.awaitDeployments(ctx, o.pods, metav1.ListOptions{}); err != nil {
-		return figures, err
+		return results, err
 	}
-	return append(figures,
-		Figure{Name: "pods/s available", Value: float64(o.pods) / time.Since(began).Seconds(), Unit: "1/s"},
-		Figure{Name: "server CPU per pod, until all are available", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
+	return append(results,
+		Result{Name: "pods/s available", Value: float64(o.pods) / time.Since(began).Seconds(), Unit: "1/s"},
+		Result{Name: "server CPU per pod, until all are available", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
 	), stop()
 }
 
@@ -162,7 +162,7 @@ func (b *bench) awaitDeployments(ctx context.Context, pods int, selected metav1.
 }
 
 // listing measures the latency of clients that list all pods.
-func (b *bench) listing(ctx context.Context, o options) ([]Figure, error) {
+func (b *bench) listing(ctx context.Context, o options) ([]Result, error) {
 	began := time.Now()
 	if _, err := b.cluster.Kubectl(ctx, "get", "pods", "-n", scaleNamespace, "-o", "name"); err != nil {
 		return nil, err
@@ -177,14 +177,14 @@ func (b *bench) listing(ctx context.Context, o options) ([]Figure, error) {
 	synced := time.Since(began)
 	stop()
 	factory.Shutdown()
-	return []Figure{
+	return []Result{
 		{Name: fmt.Sprintf("kubectl get pods -o name, %d pods", o.pods), Value: listed.Seconds(), Unit: "s"},
 		{Name: "informer sync of all pods", Value: synced.Seconds(), Unit: "s"},
 	}, ctx.Err()
 }
 
 // rollingUpdate replaces all pods of one Deployment.
-func (b *bench) rollingUpdate(ctx context.Context, o options) ([]Figure, error) {
+func (b *bench) rollingUpdate(ctx context.Context, o options) ([]Result, error) {
 	cpu, began := b.cpu(), time.Now()
 	patch := []byte(`{"spec":{"template":{"metadata":{"annotations":{"bench":"2"}}}}}`)
 	if _, err := b.client.AppsV1().Deployments(scaleNamespace).Patch(ctx, "d0", types.StrategicMergePatchType, patch, metav1.PatchOptions{}); err != nil {
@@ -192,7 +192,7 @@ func (b *bench) rollingUpdate(ctx context.Context, o options) ([]Figure, error) 
 	}
 	pods := min(largeDeployment, o.pods)
 	err := b.awaitDeployments(ctx, pods, metav1.ListOptions{FieldSelector: "metadata.name=d0"})
-	return []Figure{
+	return []Result{
 		{Name: fmt.Sprintf("rolling update of a Deployment of %d", pods), Value: time.Since(began).Seconds(), Unit: "s"},
 		{Name: "server CPU per pod", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(pods), Unit: "ms"},
 	}, err

@@ -54,7 +54,7 @@ func (r Report) sections() []section {
 	}
 	all := []section{general}
 	for _, p := range peers {
-		all = append(all, section{"Compared with " + p.name, p.method, []string{"proa", p.name, "ratio"}, p.measured(r.Figures)})
+		all = append(all, section{"Compared with " + p.name, p.method, []string{"proa", p.name, "ratio"}, p.measured(r.Results)})
 	}
 	all = append(all, networkSection(network))
 	for _, name := range partNames() {

@@ -31,7 +31,7 @@ type templateBench struct {
 	containers             []string // IDs in the template, which a copy's status must not have
 }
 
-func (b *bench) templates(ctx context.Context, o options) (figures []Figure, err error) {
+func (b *bench) templates(ctx context.Context, o options) (results []Result, err error) {
 	t := &templateBench{dir: filepath.Dir(b.cluster.Data)}
 	if t.archive, err = writeTemplateImage(ctx, t.dir); err != nil {
 		return nil, err
@@ -44,14 +44,14 @@ func (b *bench) templates(ctx context.Context, o options) (figures []Figure, err
 			return err
 		}
 		if t.containers, err = t.check(ctx, base); err == nil {
-			figures, err = t.compare(ctx, base, o.quick)
+			results, err = t.compare(ctx, base, o.quick)
 		}
 		return err
 	})
-	return figures, err
+	return results, err
 }
 
-func (t *templateBench) compare(ctx context.Context, base *cluster.Cluster, quick bool) (figures []Figure, err error) {
+func (t *templateBench) compare(ctx context.Context, base *cluster.Cluster, quick bool) (results []Result, err error) {
 	median := func(rounds, clusters int, start func(context.Context, *cluster.Cluster) error) float64 {
 		seconds := make([]float64, rounds)
 		for i := 0; i < rounds && err == nil; i++ {
@@ -64,20 +64,20 @@ func (t *templateBench) compare(ctx context.Context, base *cluster.Cluster, quic
 	ephemeral := median(templateRounds, 1, t.copyOf(base, "--ephemeral"))
 	if !quick {
 		many := median(1, templateCopies, t.copyOf(base, "--ephemeral"))
-		figures = []Figure{{Name: fmt.Sprintf("%d concurrent ephemeral copies (one round)", templateCopies), Value: many, Unit: "s"}}
+		results = []Result{{Name: fmt.Sprintf("%d concurrent ephemeral copies (one round)", templateCopies), Value: many, Unit: "s"}}
 	}
 	err = errors.Join(err, base.Down(ctx, false))
 	stopped := median(templateRounds, 1, t.copyOf(base))
 	if err != nil {
 		return nil, err
 	}
-	return append([]Figure{
+	return append([]Result{
 		{Name: "fresh install", Value: fresh, Unit: "s"},
 		atMost("copy of a running cluster", running, "s", 3),
 		atMost("copy of a stopped cluster", stopped, "s", 3),
 		atMost("ephemeral copy", ephemeral, "s", 3),
 		{Name: "copy of a running cluster / fresh install", Value: running / fresh, Unit: "×"},
-	}, figures...), nil
+	}, results...), nil
 }
 
 // withClusters measures how long f takes for n new clusters concurrently, and purges them.

@@ -27,7 +27,7 @@ type workload struct {
 
 // workloads adds other kinds of workloads to the populated namespace, and finally deletes it. Costs that grow with the
 // cluster show up in the CPU time per pod.
-func (b *bench) workloads(ctx context.Context, o options) (figures []Figure, err error) {
+func (b *bench) workloads(ctx context.Context, o options) (results []Result, err error) {
 	for _, w := range []workload{
 		{"daemonset", "a DaemonSet is available", o.nodes, b.runDaemonSet},
 		{"statefulset", "a parallel StatefulSet is available", workloadSize, b.runStatefulSet},
@@ -37,20 +37,20 @@ func (b *bench) workloads(ctx context.Context, o options) (figures []Figure, err
 	} {
 		profiled, err := b.profile(ctx, o.profiles, "scale-"+w.name)
 		if err != nil {
-			return figures, err
+			return results, err
 		}
 		cpu, began := b.cpu(), time.Now()
 		if err := w.run(ctx, w.pods); err != nil {
-			return figures, fmt.Errorf("%s: %w", w.name, err)
+			return results, fmt.Errorf("%s: %w", w.name, err)
 		}
-		figures = append(figures,
-			Figure{Name: fmt.Sprintf("%s, %d pods", w.what, w.pods), Value: time.Since(began).Seconds(), Unit: "s"},
-			Figure{Name: "server CPU per pod", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(w.pods), Unit: "ms"})
+		results = append(results,
+			Result{Name: fmt.Sprintf("%s, %d pods", w.what, w.pods), Value: time.Since(began).Seconds(), Unit: "s"},
+			Result{Name: "server CPU per pod", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(w.pods), Unit: "ms"})
 		if err := profiled(); err != nil {
-			return figures, err
+			return results, err
 		}
 	}
-	return figures, nil
+	return results, nil
 }
 
 // resourceClient is what the typed clients of all kinds have in common.
