@@ -130,7 +130,7 @@ func TestDiscoveryAndNodesFollowARaisedVersion(t *testing.T) {
 	s.expect("GET /openapi/v3", "", group+"/v1beta1", "storagemigration")
 	s.expect("GET /openapi/v3/"+group+"/v1beta1", "", "v1beta1.MutatingAdmissionPolicy", "admissionregistration.v1.")
 	s.expect("GET /openapi/v2", "", `"hostnameOverride"`, `"declaredFeatures"`, "v1.MutatingAdmissionPolicy", "csinodes/{name}/status")
-	s.expect("GET /openapi/v3/apis/apps/v1", "", `"enum":["Equal","Exists"]`, `"required":["spec"]`)
+	s.expect("GET /openapi/v3/apis/apps/v1", "", `"enum":["Equal","Exists"]`, `"required":["data"`)
 	s.expect("GET /openapi/v3/apis/scheduling.k8s.io/v1", "", `"required":["value"]`)
 	s.expect("POST /"+group+"/v1beta1/mutatingadmissionpolicybindings", `{"metadata": {"name": "b"}, "spec": {"policyName": "p"}}`, "201 ")
 	_, err := s.Client.CoreV1().Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: corev1.NodeStatus{
