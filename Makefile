@@ -244,7 +244,7 @@ tutorial-test: setup bin/proa-image.tar ## follow the tutorial literally, on the
 HELM ?= $(CURDIR)/bin/helm/bin/helm
 why-test: setup build ## check `proa why` against broken and healthy setups; FOCUS=regexp HELM=/path/to/helm
 	@hack/setup.sh test $(if $(filter file,$(origin HELM)),helm)
-	PROA_HELM=$(HELM) PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 16 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
+	PROA_HELM=$(HELM) PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 12 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
 
 .PHONY: outside-test
 outside-test: setup build ## run other projects' e2e suites through the kind command; FOCUS=gateway|lws|kubebuilder UPSTREAM=1

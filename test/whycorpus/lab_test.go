@@ -108,9 +108,17 @@ func (t trial) apply(objects ...unstructured.Unstructured) {
 			client := t.objects.Resource(mapping.Resource).Namespace(namespace)
 			_, err = client.Patch(t.Context(), name, types.ApplyPatchType, []byte(t.c.Expand(string(data))), metav1.PatchOptions{FieldManager: "corpus"})
 			if err == nil && namespace != t.c.Name {
-				t.Cleanup(func() { _ = client.Delete(context.Background(), name, metav1.DeleteOptions{}) }) // the case may have deleted it
+				t.Cleanup(func() { t.remove(client, kind.Kind, name) })
 			}
 			return err
 		})
+	}
+}
+
+// remove deletes an object, which the case may have done already. It deletes a namespace's pods itself, because on a busy
+// host the controller falls behind and the node fills up.
+func (t trial) remove(client dynamic.ResourceInterface, kind, name string) {
+	if client.Delete(context.Background(), name, metav1.DeleteOptions{}) == nil && kind == "Namespace" {
+		must(t.T, t.access.API.CoreV1().Pods(name).DeleteCollection(context.Background(), *metav1.NewDeleteOptions(1), metav1.ListOptions{}))
 	}
 }

@@ -140,11 +140,14 @@ func (e *engine) refusingServices(p *v1.Pod, log string) (found []finding) {
 	}
 	for _, s := range slices.Concat(services.hints(e, p.Namespace), services.hints(e, "")) {
 		name := strings.TrimSuffix(s.Name+"."+s.Namespace, "."+p.Namespace)
-		if !serves(s, p) && (hasWord(log, name) || s.Spec.ClusterIP != v1.ClusterIPNone && hasWord(log, s.Spec.ClusterIP)) {
-			found = append(found, slices.DeleteFunc(onlyErrors(follow(e, s)), func(f finding) bool {
-				return !slices.Contains([]string{explain.WrongPort, explain.LoopbackOnly, explain.NotListening}, f.Reason)
-			})...)
+		logged := hasWord(log, name) || s.Spec.ClusterIP != v1.ClusterIPNone && hasWord(log, s.Spec.ClusterIP)
+		for _, port := range s.Spec.Ports {
+			if logged && !serves(s, p) && port.Protocol == v1.ProtocolTCP && (len(s.Spec.Ports) == 1 || hasWord(log, fmt.Sprint(port.Port))) {
+				found = append(found, slices.DeleteFunc(onlyErrors(follow(e, s)), func(f finding) bool {
+					return f.What != failsOnPort(port) || f.Reason == "UnknownPortName" // that one is observed
+				})...)
+			}
 		}
 	}
-	return e.merge(slices.DeleteFunc(found, func(f finding) bool { return f.Object.Kind != services.Kind }))
+	return e.merge(found)
 }

@@ -242,13 +242,13 @@ cases:
   advice: 'no credentials'
 - name: probe-no-curl
   objects:
-  - {<<: *pod, spec: {containers: [{<<: *web, livenessProbe: {periodSeconds: 2, exec: {command: [sh, -c, curl localhost]}}}]}}
+  - {<<: *pod, spec: {containers: [{<<: *web, livenessProbe: {periodSeconds: 2, timeoutSeconds: 10, exec: {command: [sh, -c, curl localhost]}}}]}}
   cause: 'liveness.*curl'
   advice: 'lacks the probe'
   never: 'startupProbe'
 - name: probe-one-string
   objects:
-  - {<<: *pod, spec: {containers: [{<<: *web, readinessProbe: {periodSeconds: 3, exec: {command: [cat /etc/passwd]}}}]}}
+  - {<<: *pod, spec: {containers: [{<<: *web, readinessProbe: {periodSeconds: 3, timeoutSeconds: 10, exec: {command: [cat /etc/passwd]}}}]}}
   cause: 'cat /etc/passwd: no such file'
   advice: 'separate list item'
 - name: probe-timeout
