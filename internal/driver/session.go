@@ -22,7 +22,8 @@ import (
 // closeTimeout bounds the wait for the daemon's CLI after a session has ended.
 const closeTimeout = 10 * time.Second
 
-// noDetachKeys keeps podman from looking for Ctrl-P in the stream, which it does even without a terminal.
+// noDetachKeys keeps podman from looking for Ctrl-P in the stream, which it does even without a terminal. A remote
+// `podman run` rejects the flag.
 const noDetachKeys = "--detach-keys="
 
 // session is a connection to the gateway.
@@ -56,7 +57,7 @@ func (c *cluster) connectTemporary(ctx context.Context, mounts []string) (*sessi
 	if err := c.findImage(ctx); err != nil {
 		return nil, err
 	}
-	return c.open(ctx, append(c.hostFlags(mounts), "--rm", "--interactive", noDetachKeys, "--log-driver=none", c.image.ID, "session")...)
+	return c.open(ctx, append(c.hostFlags(mounts), "--rm", "--interactive", "--log-driver=none", c.image.ID, "session")...)
 }
 
 func (c *cluster) open(ctx context.Context, args ...string) (*session, error) {

@@ -120,7 +120,7 @@ func replacement(d desk) {
 
 // otherVersion checks that a client of another version gives advice, and can follow it.
 func otherVersion(d desk) {
-	d.expect("but this client is w.*proa down --name dev.*dev +stopped", `v=$(proa version | cut -d ' ' -f 3)
+	d.expect("but this client is w.*proa down --name dev.*dev +stopped", `export PROA_IMAGE=localhost:1/proa; v=$(proa version | cut -d ' ' -f 3)
 		LC_ALL=C sed "s/$v/w${v#v}/g" "$(command -v proa)" >other; chmod +x other
 		fails ./other status --name dev; ./other down --name dev; proa list`)
 }
