@@ -17,7 +17,9 @@ import (
 // likeUp extends a foreground server with what `proa up` does around a background one.
 func (r request) likeUp(progress io.Writer, run config.RunFunc) config.RunFunc {
 	return func(ctx context.Context, c config.Config, hooks config.Hooks) error {
-		reportUnused(progress, c)
+		for _, text := range unusedSettings(c) {
+			slog.Warn("Some settings have no effect", "reason", text)
+		}
 		var completing sync.WaitGroup
 		defer completing.Wait()
 		ctx, cancel := context.WithCancel(ctx)

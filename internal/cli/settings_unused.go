@@ -12,11 +12,17 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 )
 
-// reportUnused warns of valid settings that have no effect. It leaves invalid ones to checkStart.
 func reportUnused(w io.Writer, c config.Config) {
+	for _, text := range unusedSettings(c) {
+		fmt.Fprintln(w, "Warning:", text)
+	}
+}
+
+// unusedSettings describes the valid settings that have no effect. It leaves invalid ones to checkStart.
+func unusedSettings(c config.Config) (warnings []string) {
 	warn := func(names []string, text string) {
 		if len(names) > 0 {
-			fmt.Fprintf(w, "Warning: %s: %s\n", text, strings.Join(names, ", "))
+			warnings = append(warnings, text+": "+strings.Join(names, ", "))
 		}
 	}
 	given := func(prefix string) []string {
@@ -25,7 +31,7 @@ func reportUnused(w io.Writer, c config.Config) {
 	if s, err := profile.Load(c.SchedulerConfig); err == nil {
 		warn(s.Unused, "these keys of --scheduler-config configure kube-scheduler's process, and have no effect")
 		if s.ByName[v1.DefaultSchedulerName] == nil {
-			fmt.Fprintln(w, "Warning: --scheduler-config has no profile default-scheduler, so pods without a schedulerName stay Pending")
+			warnings = append(warnings, "--scheduler-config has no profile default-scheduler, so pods without a schedulerName stay Pending")
 		}
 	}
 	if s, err := loadAdmission(c); err == nil {
@@ -37,6 +43,7 @@ func reportUnused(w io.Writer, c config.Config) {
 	if len(c.Etcd.Endpoints) == 0 {
 		warn(given("etcd-"), "these settings have no effect without --etcd-servers")
 	}
+	return warnings
 }
 
 func loadAdmission(c config.Config) (*admit.Settings, error) {

@@ -27,6 +27,7 @@ func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, prev
 		if found := lostLogFile(filepath.Join(container.PodLogDir(s.cfg.PodLogs, pod), name), containerStatus(pod, name), previous); found != "" {
 			return found, nil
 		}
+		return "", fmt.Errorf("unable to retrieve container logs for %s: the node has neither the container nor its log file", id)
 	}
 	return "", fmt.Errorf("failed to get container status %q: %w", id, err)
 }
