@@ -57,9 +57,21 @@ func (s *Server) createContainer(r keeper.Container) (*containerEntry, error) {
 		s.mu.Unlock()
 		return nil, errors.Join(fmt.Errorf("container %s: %w", r.ID, err), os.RemoveAll(dir))
 	}
+	s.discardUsedCgroup(r.Spec.Linux.CgroupsPath)
 	s.containerEvent(r.ID, keeper.EventCreated)
 	s.preparing.Go(func() { s.prepare(c, r.Spec, sb) })
 	return c, nil
+}
+
+// discardUsedCgroup removes an empty v1 cgroup, which would keep its counters. It must run before Create returns, because
+// the client may then create the cgroup and rely on its ID.
+func (s *Server) discardUsedCgroup(path string) {
+	if s.cgroups.Unified != "" || path == "" {
+		return
+	}
+	if pids, err := s.cgroups.PIDs(path); err == nil && len(pids) == 0 {
+		_ = s.cgroups.Remove(path)
+	}
 }
 
 func newContainerRecord(r keeper.Container) containerRecord {
@@ -95,12 +107,6 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 			c.streams = nil
 		}
 	}()
-	if s.cgroups.Unified == "" && c.record.Status.Cgroup != "" {
-		// A reused v1 cgroup keeps its counters, so start with a new one.
-		if pids, err := s.cgroups.PIDs(c.record.Status.Cgroup); err == nil && len(pids) == 0 {
-			_ = s.cgroups.Remove(c.record.Status.Cgroup)
-		}
-	}
 	streams, child, err := newStreams(s.store.containerDir(c.id), c.record.Status, spec.Linux.MountLabel)
 	if err != nil {
 		c.prepareErr = err
