@@ -105,8 +105,12 @@ func library(d desk) {
 }
 
 func kind(d desk) {
-	d.expect("ci\n.*ci-control-plane +Ready", `export PROA_KIND_MODE=docker; proa kind create cluster --name ci; proa kind get clusters
-		proa kind load docker-image busybox:1 --name ci; kubectl --context kind-ci get nodes; proa kind delete cluster --name ci`)
+	d.expect("ci\n.*ci-control-plane +Ready.*\nmounted\n", `export PROA_KIND_MODE=docker KIND_CLUSTER_NAME=ci; mkdir $shared/www; echo mounted >$shared/www/index.html
+		echo "{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, nodes: [{}, {role: worker, extraMounts: [{hostPath: $shared/www, containerPath: /www}],
+			extraPortMappings: [{hostPort: 8099, containerPort: 80}]}]}" | proa kind create cluster --config -
+		proa kind get clusters; proa kind load docker-image busybox:1; proa kind export kubeconfig; kubectl --context kind-ci get nodes
+		echo '{apiVersion: v1, kind: Pod, metadata: {name: www}, spec: {hostNetwork: true, terminationGracePeriodSeconds: 1, volumes: [{name: v, hostPath: {path: /www}}], containers: [{name: c, image: "busybox:1", command: [httpd, -fh, /v], volumeMounts: [{name: v, mountPath: /v}]}]}}' | kubectl create -f -
+		eventually curl -f 127.0.0.1:8099; proa kind export logs logs; tar tf logs/*.gz >/dev/null; proa kind delete cluster`)
 }
 
 // replacement checks that a new mount replaces the container only if that loses nothing.

@@ -66,7 +66,7 @@ func TestActionTakesTheInputsOfKindAction(t *testing.T) {
 	const step = "set -a; . ./env; PATH=$(cat path):$PATH; "
 	host.expect(t, "^kind v0.29.0 .*proa", step+"kind version")
 	host.expect(t, "^node/chart-testing-control-plane\n$", step+"kubectl --context kind-chart-testing get nodes -o name")
-	host.expect(t, "^$", step+"kind -q export logs logs >/dev/null; find logs ! -user user")
+	host.expect(t, "^$", step+"kind -q export logs -n chart-testing logs >/dev/null; find logs ! -user user")
 	host.expect(t, "^user\n$", "stat -c %U .kube/config")
 	host.expect(t, "No kind clusters", step+inputs+"/src/packaging/action-kind.sh cleanup; kind get clusters 2>&1")
 }
