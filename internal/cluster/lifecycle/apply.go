@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"slices"
 
 	"github.com/proa-project/proa/internal/cluster/control"
@@ -121,7 +122,15 @@ func (s *managedServer) replace(ctx context.Context, progress io.Writer, c confi
 	if _, restoreErr := startUntilStable(uninterrupted, progress, previous, s.command.Arguments(c.Layout), s.env); restoreErr != nil {
 		return status, fmt.Errorf("%w\nThe server does not start with its previous settings either, though pods keep running: %w", err, restoreErr)
 	}
-	return status, fmt.Errorf("%w\nThe cluster is running with its previous settings", err)
+	return status, fmt.Errorf("%w\nThe cluster is running with its previous settings%s", err, notReverted(cluster, config.PeekCluster(c.Layout)))
+}
+
+// notReverted returns a clause about the version and gates that a failed start has already stored, or "".
+func notReverted(before, after config.Cluster) string {
+	if before.Kubernetes.Version == "" || reflect.DeepEqual(before.Kubernetes, after.Kubernetes) {
+		return ""
+	}
+	return ", except that it already serves the requested API of Kubernetes " + after.Kubernetes.Version
 }
 
 // startOrRevert starts the server. If that fails, it reverts the flags that the server has already written to
