@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,6 +27,10 @@ func (r *run) pod(ctx context.Context, a arguments) error {
 	code, err := strconv.ParseInt(cmp.Or(a.word(2), "1"), 10, 32)
 	if err != nil || phases[a.word(1)] == "" {
 		return errors.New("invalid state or exit code")
+	}
+	if r.scenario.runs("endpoints", "endpointslice") {
+		// These controllers omit their trigger time if a pod's readiness changes twice in one second.
+		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 	}
 	return r.each(ctx, "pod/"+a.word(0), func(_ target, o *object) error {
 		if finished(o) || r.scenario.runs("scheduler") && field(o, "spec", "nodeName") == "" { // no kubelet reports on these
