@@ -111,6 +111,10 @@ func (t *target) delete(ctx context.Context) {
 	for _, i := range []*instance{t.official, t.own} {
 		_, _ = i.server.send(ctx, http.MethodDelete, i.path("")+"?gracePeriodSeconds=0&propagationPolicy=Background", nil) // the servers are discarded anyway
 	}
+	// No controller removes the finalizer there, and dry runs of Services fail at random while a range is terminating.
+	if urlpath.Base(t.kind) == "ServiceCIDR" {
+		_, _ = t.official.server.send(ctx, http.MethodPatch, t.official.path(""), json.RawMessage(`{"metadata": {"finalizers": null}}`))
+	}
 }
 
 func (i *instance) path(subresource string) string {
