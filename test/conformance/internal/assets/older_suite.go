@@ -28,12 +28,18 @@ func (b *builder) makeOlderSuite(ctx context.Context, older *builder) (Assets, e
 	if a.GivenKubectl, err = older.givenOrBuilt(ctx, a.Kubectl(), "k8s.io/kubernetes/cmd/kubectl"); err != nil {
 		return a, err
 	}
+	// A newer aggregated server would wait for APIs that the older release does not serve.
+	if err := older.build(ctx, filepath.Join(a.Programs, "sample-apiserver"), "k8s.io/sample-apiserver"); err != nil {
+		return a, err
+	}
+	contents, aggregated := b.images(), name(imageutils.APIServer)
+	contents[aggregated] = older.images()[aggregated]
 	return a, once(ctx, a.Images, func(ctx context.Context, dir string) error {
 		listed, err := older.command(ctx, a.E2E(), "--list-images").Output()
 		if err != nil {
 			return fmt.Errorf("list the suite's images: %w", err)
 		}
-		return b.writeImages(ctx, dir, olderImages(b.images(), strings.Fields(string(listed))))
+		return b.writeImages(ctx, dir, olderImages(contents, strings.Fields(string(listed))))
 	})
 }
 
