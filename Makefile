@@ -247,9 +247,9 @@ why-test: setup build ## check `proa why` against broken and healthy setups; FOC
 	PROA_HELM=$(HELM) PROA_WHY_CORPUS=1 go test -vet=off -count=1 -timeout 60m -parallel 12 -v ./test/whycorpus -run 'TestCorpus/($(value FOCUS))'
 
 .PHONY: outside-test
-outside-test: setup build ## run other projects' e2e suites through the kind command; FOCUS=gateway|lws|kubebuilder UPSTREAM=1
+outside-test: setup build ## run other projects' e2e suites through the kind command; FOCUS=chainsaw|gateway|jobset|lws|kubebuilder UPSTREAM=1
 	@hack/setup.sh test runc containerd kubernetes helm kustomize traefik
-	PROA_OUTSIDE=1 go test -vet=off -count=1 -timeout 3h -v ./test/outside -run 'TestOutside/($(or $(value FOCUS),gateway|lws))'
+	PROA_OUTSIDE=1 go test -vet=off -count=1 -timeout 3h -v ./test/outside -run 'TestOutside/($(or $(value FOCUS),gateway|jobset|lws))'
 
 .PHONY: clients
 clients: ## compile and vet the client and proatest for macOS and Windows

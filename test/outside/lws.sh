@@ -13,8 +13,7 @@ build() {
 
 run() {
   image example.com/lws:e2e '["/manager"]' bin/manager=/manager
-  echo 'daemon off; pid /tmp/pid; events {}' >nginx.conf
-  publish docker.io/nginxinc/nginx-unprivileged:1.27 '["nginx","-e","stderr","-c","/nginx.conf"]' /usr/sbin/nginx=/bin/nginx nginx.conf=/nginx.conf
+  publish_nginx docker.io/nginxinc/nginx-unprivileged:1.27
   publish docker.io/curlimages/curl:7.78.0 '["curl"]' /usr/bin/curl=/bin/curl
   publish docker.io/library/busybox:latest '["sh"]'
   for tag in 3.8 3.9 3.10; do publish registry.k8s.io/pause:$tag '["sh","-c","trap exit TERM; sleep 9d & wait"]'; done

@@ -19,7 +19,7 @@ func TestOutside(t *testing.T) {
 	}
 	script, err := filepath.Abs("suite.sh")
 	check(t, err)
-	for _, name := range []string{"gateway", "lws", "kubebuilder"} {
+	for _, name := range []string{"chainsaw", "gateway", "jobset", "lws", "kubebuilder"} {
 		t.Run(name, func(t *testing.T) {
 			if os.Getenv("PROA_OUTSIDE") != "built" {
 				build := exec.CommandContext(t.Context(), script, "build", name)

@@ -7,6 +7,7 @@ here=$(dirname "$(realpath "$0")")
 root=$(realpath "$here/../..")
 work=$root/.cache/outside/$2
 mirror=127.0.0.1:5999
+export GOFLAGS="${GOFLAGS:-} -vet=off" # vet would add minutes to the first run
 export PATH=$work/bin:$root/bin/kubernetes/bin:$root/bin/helm/bin:$root/bin/kustomize/bin:$root/bin/traefik/bin:$PATH
 
 # download MODULE@VERSION DIR makes a writable copy of a module.
@@ -49,6 +50,12 @@ publish() {
   podman rmi "$1"
 }
 
+# publish_nginx NAME publishes an nginx without sites.
+publish_nginx() {
+  echo 'daemon off; pid /tmp/pid; events {}' >nginx.conf
+  publish "$1" '["nginx","-e","stderr","-c","/nginx.conf"]' /usr/sbin/nginx=/bin/nginx nginx.conf=/nginx.conf
+}
+
 # prepare_host provides kind, podman as docker, and a mirror of all registries.
 prepare_host() {
   mkdir -p /run/etc/{upper,work} /run/bin /var/tmp
@@ -64,14 +71,13 @@ prepare_host() {
   ln -s "$(command -v proa)" /run/bin/kind
   [ -z "${UPSTREAM:-}" ] || ln -sf "$here/upstream-kind.sh" /run/bin/kind
   PATH=/run/bin:$PATH
-  trap 'kind delete clusters --all' EXIT
 }
 
-# timed COMMAND… reports the duration of the part that uses the cluster.
+# timed COMMAND… runs the part that uses clusters. On exit, it reports the duration and deletes them.
 timed() {
-  local began=$SECONDS
+  began=$SECONDS
+  trap 'echo "the suite took $((SECONDS - began)) s"; kind delete clusters --all' EXIT
   "$@"
-  echo "the suite took $((SECONDS - began)) s"
 }
 
 mkdir -p "$work/bin"
