@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	observeRounds = 5
+	observeRounds = 25 // a single pair varies by several times the goal
 	observeWindow = time.Second
 	observeGoal   = 3 // percent
-	observeMethod = "New clusters with `--observe=true` and `--observe=false` run alternately, five times each. The overhead is the median loss of throughput in a\n" +
-		"pair of runs; the spread is half the range of the middle three. The pods have just started, so their system calls are being watched. Half of the DNS\n" +
+	observeMethod = "New clusters with `--observe=true` and `--observe=false` run alternately, 25 times each. The overhead is the median loss of throughput in a\n" +
+		"pair of runs; the spread is half the interquartile range. The pods have just started, so their system calls are being watched. Half of the DNS\n" +
 		"queries fail, and the connections pass a Service and a NetworkPolicy."
 )
 
