@@ -75,8 +75,8 @@ prepare_host() {
 
 # timed COMMAND… runs the part that uses clusters. On exit, it reports the duration and deletes them.
 timed() {
-  began=$SECONDS
-  trap 'echo "the suite took $((SECONDS - began)) s"; kind delete clusters --all' EXIT
+  SECONDS=0
+  trap 'echo "the suite took $SECONDS s"; kind delete clusters --all' EXIT
   "$@"
 }
 
