@@ -249,7 +249,7 @@ why-test: setup build ## check `proa why` against broken and healthy setups; FOC
 .PHONY: outside-test
 outside-test: setup build ## run other projects' e2e suites through the kind command; FOCUS=chainsaw|gateway|jobset|lws|kubebuilder UPSTREAM=1
 	@hack/setup.sh test runc containerd kubernetes helm kustomize traefik
-	PROA_OUTSIDE=1 go test -vet=off -count=1 -timeout 3h -v ./test/outside -run 'TestOutside/($(or $(value FOCUS),gateway|jobset|lws))'
+	PROA_OUTSIDE=1 go test -vet=off -count=1 -timeout 3h -v ./test/outside -run 'TestOutside/($(or $(value FOCUS),chainsaw|gateway|jobset|lws))'
 
 .PHONY: clients
 clients: ## compile and vet the client and proatest for macOS and Windows
