@@ -2,7 +2,7 @@
 # Stands in for kind with upstream's components, so that a suite can be timed and checked on them.
 set -euo pipefail
 cluster=$(dirname "$(realpath "$0")")/../upstream/cluster.sh
-name=kind kubeconfig=~/.kube/config flag=
+name=kind kubeconfig=${KUBECONFIG:-$HOME/.kube/config} flag=
 for arg; do
   case $flag in --name | -n) name=$arg ;; --kubeconfig) kubeconfig=$arg ;; esac
   flag=$arg
@@ -24,6 +24,7 @@ case "$1 $2" in
   'export logs') cp -r "$dir/log" "$3" ;;
   'delete clusters') "$0" get clusters | xargs -rn1 "$0" delete cluster --name ;;
   'delete cluster')
+    [ -e "$dir.pid" ] || exit 0
     kill "$(cat "$dir.pid")"
     tail --pid "$(cat "$dir.pid")" --follow /dev/null
     rm "$dir.pid"
