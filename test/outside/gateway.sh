@@ -28,10 +28,8 @@ check_addon() {
 }
 
 # Traefik opens no ports for Gateways, and the addon has only 80 and 443. The tests of optional features use three more.
-# Traefik also accepts a route before its throttle applies it, and a TLS test that connects in between hangs, also upstream.
 manifest() {
-  sed -e 's/ThrottleDuration=.*/ThrottleDuration=0s/' \
-    -e '/--ping=true/a\        - --entryPoints.tls.address=:8443\n        - --entryPoints.mqtt.address=:8883' \
+  sed -e '/--ping=true/a\        - --entryPoints.tls.address=:8443\n        - --entryPoints.mqtt.address=:8883' \
     -e '/name: websecure, port/a\  - {name: alt, port: 8080}\n  - {name: tls, port: 8443}\n  - {name: mqtt, port: 8883}' \
     "$root/internal/controlplane/addons/ingress.yaml"
 }
