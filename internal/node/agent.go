@@ -136,7 +136,7 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 	services := informer.Services(a.cfg.Informers)
 	a.executor = execute.New(execute.Config{
 		Runtime: a.cfg.Runtime, Images: a.cfg.Images, Volumes: a.cfg.Volumes, Cgroups: a.cfg.Cgroups,
-		Objects: &objects{client: a.cfg.Client, services: services.Lister(), synced: services.Informer().HasSynced},
+		Objects: &objects{client: a.cfg.Client, services: services.Lister(), synced: services.Informer().HasSyncedChecker()},
 		Node:    a.nodeFacts, Userns: userns, DevicePlugins: a.cfg.DevicePlugins, Claims: a.cfg.Claims, CredentialProviders: a.cfg.CredentialProviders, ImageAccess: access, LogLinks: a.cfg.logLinks(),
 		PodsDir: a.cfg.podsDir(), Event: recorder.Record, Delete: a.deleteObject,
 		Finished: a.actionFinished,

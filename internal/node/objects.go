@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
 	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/node/credentialprovider"
 	"github.com/proa-project/proa/internal/node/dependency"
@@ -21,7 +22,7 @@ import (
 type objects struct {
 	client   kubernetes.Interface
 	services listers.ServiceLister
-	synced   func() bool // reports whether the Service informer has synced
+	synced   cache.DoneChecker // of the Service informer
 }
 
 var _ execute.Objects = (*objects)(nil)
@@ -48,8 +49,8 @@ func asKubeletError(err error, kind, name string) error {
 	return err
 }
 
-func (o *objects) Services(context.Context) ([]*v1.Service, error) {
-	if !o.synced() {
+func (o *objects) Services(ctx context.Context) ([]*v1.Service, error) {
+	if !cache.IsDone(o.synced) && !waitFor(ctx, o.synced.Done()) {
 		return nil, errors.New("services are not synced yet")
 	}
 	return o.services.List(labels.Everything())

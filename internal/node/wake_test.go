@@ -63,3 +63,16 @@ func TestAMissingObjectWakesItsPod(t *testing.T) {
 		})
 	}
 }
+
+func TestAPodThatArrivesBeforeTheServicesStartsWithoutABackoff(t *testing.T) {
+	f := newFixture(t)
+	f.policy.RetryInitial, f.policy.RetryMax = time.Hour, time.Hour
+	first := true // the informer lists again after about a second
+	f.client.PrependReactor("list", "services", func(clienttesting.Action) (bool, runtime.Object, error) {
+		defer func() { first = false }()
+		return first, nil, errors.New("unavailable")
+	})
+	f.start()
+	f.create(pod("web", v1.Container{Name: "a"}))
+	f.eventually("web ready", func() bool { return f.ready("web") })
+}

@@ -37,7 +37,7 @@ type Objects interface {
 	ConfigMap(ctx context.Context, namespace, name string) (*v1.ConfigMap, error)
 	Secret(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	ServiceAccounts(namespace string) credentialprovider.ServiceAccounts
-	// Services returns the Services of all namespaces, or an error if the cache has not synced yet.
+	// Services returns the Services of all namespaces. It waits for the first list, and fails if ctx ends before that.
 	Services(ctx context.Context) ([]*v1.Service, error)
 	// RuntimeHandler returns the handler of a RuntimeClass; "" is the default one.
 	RuntimeHandler(ctx context.Context, class string) (string, error)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -115,10 +116,26 @@ func (e *Executor) containerConfig(ctx context.Context, r Request, c *v1.Contain
 	return config, err
 }
 
-func (e *Executor) environment(ctx context.Context, pod *v1.Pod, c *v1.Container, node container.Node) (*container.Env, error) {
+// services returns the Services for a pod's environment. A new agent can receive a pod just before them, so it waits
+// briefly instead of failing the start.
+func (e *Executor) services(ctx context.Context, pod *v1.Pod) ([]*v1.Service, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	static := podlife.IsStatic(pod)
+	if static { // it must run without an API server, and may be that server
+		cancel()
+	}
 	services, err := e.Objects.Services(ctx)
-	if err != nil && !podlife.IsStatic(pod) { // static pods must run without an API server
+	if err != nil && !static {
 		return nil, fmt.Errorf("services have not yet been read at least once, cannot construct envvars: %w", err)
+	}
+	return services, nil
+}
+
+func (e *Executor) environment(ctx context.Context, pod *v1.Pod, c *v1.Container, node container.Node) (*container.Env, error) {
+	services, err := e.services(ctx, pod)
+	if err != nil {
+		return nil, err
 	}
 	return container.Environment(pod, c, node, container.Sources{
 		ConfigMap: e.configMaps.reader(ctx, pod, e.Objects.ConfigMap),
