@@ -36,10 +36,10 @@ func (e *Executor) resize(ctx context.Context, r Request) error {
 	return e.Cgroups.Ensure(r.Pod, container.PodResources(r.Pod))
 }
 
-// ensureCgroup creates the pod's cgroup. After a restart of the agent it restores the last applied
-// limits, which the running containers still need.
+// ensureCgroup creates the pod's cgroup. If the agent was restarted during a resize, each running container may have
+// either its old or its new limits, and cgroup v2 would kill it to enforce a lower limit on the pod.
 func (e *Executor) ensureCgroup(r Request) error {
-	return e.Cgroups.Ensure(r.Pod, container.PodResources(podWithCgroupAllocation(r)))
+	return e.Cgroups.Ensure(r.Pod, largerOfBoth(r))
 }
 
 // podWithCgroupAllocation returns the pod with the resources last applied to its cgroup.

@@ -106,8 +106,8 @@ type Action struct {
 	Hook        HookName          // lifecycle hook to run
 	Grace       time.Duration     // time until KILL, or the hook's timeout (0 means none)
 	KeepLogs    bool              // RemoveContainer: keep the log until the pod is deleted
-	// CgroupAllocation holds the resources currently applied to the pod's cgroup. EnsureCgroup reapplies them; if the
-	// field is nil, it uses the resources in the pod spec. Target holds the new resources for ResizePod.
+	// CgroupAllocation holds the resources currently applied to the pod's cgroup. EnsureCgroup applies the larger of
+	// them and the resources in the pod spec. Target holds the new resources for ResizePod.
 	CgroupAllocation, Target *Allocation
 	Resizes                  []ContainerResize // ResizePod: the containers that change
 }
