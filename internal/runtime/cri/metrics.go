@@ -133,7 +133,8 @@ func (s *Service) metricsOfPod(sb *sandbox, now time.Time) []*runtimeapi.Metric 
 		return nil
 	}
 	m := sb.config().Metadata
-	labels := []string{"POD", group, "", sb.id, m.GetNamespace(), m.GetName()}
+	// As with containerd, a sandbox has an image but no container name. Dashboards filter by both.
+	labels := []string{"", group, "pause", sb.id, m.GetNamespace(), m.GetName()}
 	return metricsFrom(podMetrics(), &reading{links: readLinks(pid)}, labels, now)
 }
 
