@@ -46,7 +46,7 @@ func (n *networkBench) startPod(ctx context.Context, role string) (p benchPod, e
 	if err != nil {
 		return p, err
 	}
-	p.Machine = &cluster.Machine{Name: fmt.Sprintf("%s-bench-%d", role, os.Getpid())}
+	p.Machine = &cluster.Machine{Name: fmt.Sprintf("%s-bench-%s", role, pid)}
 	if out, err := exec.CommandContext(ctx, "ip", "netns", "attach", p.Name, pid).CombinedOutput(); err != nil {
 		return p, fmt.Errorf("name the network namespace of process %s: %w: %s", pid, err, out)
 	}

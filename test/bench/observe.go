@@ -4,29 +4,34 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"os"
+	"math"
 	"path/filepath"
-	"strconv"
 	"time"
 
-	networking "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/proa-project/proa/internal/kube/observation"
+	"github.com/proa-project/proa/internal/runtime/syscallwatch"
 	"github.com/proa-project/proa/internal/sys/checkout"
-	"github.com/proa-project/proa/test/cluster"
 )
 
 const (
-	observeRounds = 25 // a single pair varies by several times the goal
-	observeWindow = time.Second
-	observeGoal   = 3 // percent
-	observeMethod = "New clusters with `--observe=true` and `--observe=false` run alternately, 25 times each. The overhead is the median loss of throughput in a\n" +
-		"pair of runs; the spread is half the interquartile range. The pods have just started, so their system calls are being watched. Half of the DNS\n" +
-		"queries fail, and the connections pass a Service and a NetworkPolicy."
+	observeClusters, observePairs = 4, 36
+	observeWindow                 = 200 * time.Millisecond // short, so that a host's speed changes little within a pair
+	observeGoal                   = 3                      // percent
+	observeMethod                 = "Two clusters, with `--observe=true` and `--observe=false`, run in their own network namespaces and are loaded in turn for 0.2 s. The overhead is the\n" +
+		"median loss of throughput in 144 such pairs, from four sets of clusters. The margin is half the width of its 95 % confidence interval.\n" +
+		"Half of the DNS queries fail, and the connections pass a Service and a NetworkPolicy. \"Traced\" is the time\n" +
+		"[after a container's start](../guides/observed-failures.md#access-and-limits), when a tracepoint slows every system call, including those of the load generator."
 )
 
-var observedLoads = [...]string{"DNS queries", "new connections", "API creates"}
+// observeCase is a load, and the percentage of its throughput that was lost in each pair of runs.
+type observeCase struct {
+	name   string
+	rate   func(*observedCluster, context.Context) (float64, error)
+	traced bool
+	losses []float64
+}
 
 // observeOverhead measures what recording pods' failures costs. No other cluster may have started a container in the last
 // minutes, because its tracepoint would slow both sides.
@@ -40,87 +45,69 @@ func observeOverhead(ctx context.Context, b *bench, _ options) (results []Result
 	if err != nil {
 		return nil, err
 	}
-	var losses [len(observedLoads)][]float64
-	for round := range observeRounds {
-		rates := map[bool][len(observedLoads)]float64{}
-		for _, observe := range []bool{round%2 == 0, round%2 != 0} {
-			if rates[observe], err = observedRates(ctx, dir, httpload, observe); err != nil {
-				return nil, err
-			}
-		}
-		for i := range losses {
-			losses[i] = append(losses[i], 100*(1-rates[true][i]/rates[false][i]))
+	cases := []*observeCase{
+		{name: "DNS queries", rate: (*observedCluster).queries},
+		{name: "DNS queries, traced", rate: (*observedCluster).queries, traced: true},
+		{name: "new connections", rate: (*observedCluster).connections},
+		{name: "new connections, traced", rate: (*observedCluster).connections, traced: true},
+		{name: "API creates", rate: (*observedCluster).writes},
+		{name: "API creates, traced", rate: (*observedCluster).writes, traced: true},
+	}
+	for set := range observeClusters {
+		if err := compareObserved(ctx, dir, httpload, inTurn(set), cases); err != nil {
+			return nil, err
 		}
 	}
-	for i, name := range observedLoads {
-		results = append(results, atMost("observation overhead, "+name, quantile(losses[i], 0.5), "%", observeGoal),
-			partOf(Result{Name: "spread, " + name, Value: (quantile(losses[i], 0.75) - quantile(losses[i], 0.25)) / 2, Unit: "%"}))
+	for _, c := range cases {
+		rank := 0.98 / math.Sqrt(float64(len(c.losses))) // 1.96 standard deviations of the median's rank
+		results = append(results, atMost("overhead, "+c.name, quantile(c.losses, 0.5), "%", observeGoal),
+			partOf(Result{Name: "margin, " + c.name, Value: (quantile(c.losses, 0.5+rank) - quantile(c.losses, 0.5-rank)) / 2, Unit: "%"}))
 	}
 	return results, nil
 }
 
-// observedRates returns the throughput of each load in a new cluster.
-func observedRates(ctx context.Context, parent, httpload string, observe bool) (rates [len(observedLoads)]float64, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	dir, err := os.MkdirTemp(parent, "")
-	if err != nil {
-		return rates, err
-	}
-	c, err := cluster.New(dir)
-	if err != nil {
-		return rates, err
-	}
-	c.Args = append(c.Args, fmt.Sprint("--observe=", observe))
-	n := &networkBench{httpload: httpload}
-	defer func() { err = errors.Join(err, n.close(), c.Down(context.WithoutCancel(ctx), true)) }()
-	if err := errors.Join(c.Up(ctx), importImage(ctx, c, dir)); err != nil {
-		return rates, err
-	}
-	if n.bench, err = newBench(ctx, c); err != nil {
-		return rates, err
-	}
-	service, err := n.serveBehindPolicy(ctx)
-	if err != nil {
-		return rates, err
-	}
-	dns, err := n.client.CoreV1().Services(metav1.NamespaceSystem).Get(ctx, "kube-dns", metav1.GetOptions{})
-	if err != nil {
-		return rates, err
-	}
-	for i, args := range [][2]string{{"dns", dns.Spec.ClusterIP + ":53"}, {"load", service}} {
-		result, err := n.runLoad(ctx, n.from.Machine, args[0], args[1], networkClients, 0, observeWindow)
-		if err != nil {
-			return rates, err
+// inTurn returns true and false, in an order that changes with each round.
+func inTurn(round int) []bool { return []bool{round%2 == 0, round%2 != 0} }
+
+// compareObserved starts a cluster with each value of --observe, and adds their results to the cases.
+func compareObserved(ctx context.Context, dir, httpload string, order []bool, cases []*observeCase) (err error) {
+	sides := map[bool]*observedCluster{true: {}, false: {}}
+	defer func() { err = errors.Join(err, sides[true].close(), sides[false].close()) }()
+	for _, observe := range order {
+		sides[observe].httpload = httpload
+		if err := sides[observe].start(ctx, dir, observe); err != nil {
+			return err
 		}
-		rates[i] = result.Rate
 	}
-	took, err := n.createLoadFor(ctx, n.client, observeWindow)
-	rates[2] = float64(len(took)) / observeWindow.Seconds()
-	return rates, err
+	select { // until the cluster has detached its tracepoint
+	case <-time.After(syscallwatch.Window + 5*time.Second):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for _, c := range cases {
+		for pair := range observePairs {
+			rates := map[bool]float64{}
+			for _, observe := range inTurn(pair) {
+				if rates[observe], err = c.measure(ctx, sides[observe], observe && c.traced); err != nil {
+					return fmt.Errorf("%s: %w", c.name, err)
+				}
+			}
+			c.losses = append(c.losses, 100*(1-rates[true]/rates[false]))
+		}
+	}
+	return nil
 }
 
-// serveBehindPolicy starts a client pod and a server pod, and returns the address of the server's Service.
-func (n *networkBench) serveBehindPolicy(ctx context.Context) (address string, err error) {
-	_, err = n.client.NetworkingV1().NetworkPolicies(metav1.NamespaceDefault).Create(ctx, &networking.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: "same-namespace"},
-		Spec:       networking.NetworkPolicySpec{Ingress: []networking.NetworkPolicyIngressRule{{From: []networking.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}}}},
-	}, metav1.CreateOptions{})
-	if err == nil {
-		err = n.startPods(ctx)
+// measure returns the throughput in one window. It attaches proa's tracepoint program itself, because a cluster would
+// leave it attached during the other side's turn.
+func (c *observeCase) measure(ctx context.Context, on *observedCluster, traced bool) (rate float64, err error) {
+	if traced {
+		w := syscallwatch.New(func(observation.Pod, observation.Observation) {})
+		w.Watch(syscallwatch.Container{Cgroup: "/", Process: &specs.Process{Capabilities: &specs.LinuxCapabilities{}}})
+		defer func() { err = errors.Join(err, w.Close()) }()
+		if gaps := w.Poll(); gaps != nil {
+			return 0, errors.New(gaps[0].Because)
+		}
 	}
-	if err != nil {
-		return "", err
-	}
-	addr, err := n.createService(ctx, "web", webPort)
-	if err != nil {
-		return "", err
-	}
-	stop, err := startProcess(n.to.Command(ctx, n.httpload, "serve", netip.AddrPortFrom(n.to.addr, webPort).String()), os.DevNull)
-	if err != nil {
-		return "", err
-	}
-	n.atEnd(stop)
-	address = netip.AddrPortFrom(addr, servicePort).String()
-	return address, n.from.Command(ctx, n.httpload, "await", address, strconv.Itoa(webPort)).Run()
+	return c.rate(on, ctx)
 }

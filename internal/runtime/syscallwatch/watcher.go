@@ -22,8 +22,10 @@ import (
 )
 
 const (
-	// How long a container is watched. One that has been restarted may fail the same way again, so it gets longer.
-	window, restartWindow = 30 * time.Second, 5 * time.Minute
+	// Window is how long a container is watched.
+	Window = 30 * time.Second
+	// A container that has been restarted may fail the same way again, so it gets longer.
+	restartWindow = 5 * time.Minute
 
 	pollPeriod = 2 * time.Second
 )
@@ -40,7 +42,7 @@ type Container struct {
 
 // watchedUntil returns the end of the container's window, which a later event never shortens.
 func (c Container) watchedUntil(now, current time.Time) time.Time {
-	until := now.Add(window)
+	until := now.Add(Window)
 	if c.Starting && c.Restarted {
 		until = now.Add(restartWindow)
 	}
@@ -109,7 +111,7 @@ func (w *Watcher) watch(c Container) (err error) {
 		}
 		w.containers[id] = &watched{Container: c}
 	}
-	w.until = time.Now().Add(window) // short-lived containers must not attach and detach at every start
+	w.until = time.Now().Add(Window) // short-lived containers must not attach and detach at every start
 	w.containers[id].until = c.watchedUntil(time.Now(), w.containers[id].until)
 	return nil
 }
@@ -170,6 +172,14 @@ func (w *Watcher) Run(ctx context.Context) error {
 		if idle := w.release(ctx.Err() != nil); idle != nil {
 			idle.Close() // waits for an RCU grace period, so it must not hold the lock
 		}
+	}
+	return nil
+}
+
+// Close detaches from the tracepoint. It is needed only without Run.
+func (w *Watcher) Close() error {
+	if idle := w.release(true); idle != nil {
+		return idle.Close()
 	}
 	return nil
 }
