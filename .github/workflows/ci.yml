@@ -20,6 +20,8 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier commits
           persist-credentials: false
           set-safe-directory: true
+      # The rootless tests need user namespaces, and this container cannot load the AppArmor profile that would allow them.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && .ci/run
   clients:
     runs-on: ubuntu-24.04

@@ -49,6 +49,8 @@ type Cluster struct {
 	Machine *Machine
 	// ImageCache is the directory of the image cache, or "" for none. Tests never use the host's.
 	ImageCache string
+	// FirstRelease is set if Binary is too old to have the flag --service.
+	FirstRelease bool
 }
 
 // New chooses a data directory under dir and a free port. It starts nothing.
@@ -118,6 +120,9 @@ func (c *Cluster) ID() string {
 
 // Proa runs a command of the binary against this cluster and returns its combined output.
 func (c *Cluster) Proa(ctx context.Context, args ...string) (string, error) {
+	if args[0] == "up" && !c.FirstRelease { // systemd would restart the servers that tests kill, and start leftovers at boot
+		args = append(slices.Clip(args), "--service=false")
+	}
 	return c.command(ctx, nil, append(args, "--data-dir", c.Data)...)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 	"github.com/proa-project/proa/test/cluster"
@@ -48,6 +49,11 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 		u.root("chmod 666 /dev/net/tun")
 		t.Cleanup(func() { u.root(fmt.Sprintf("chmod %o /dev/net/tun", info.Mode().Perm())) })
 	}
+	if rootless.RestrictedByAppArmor() {
+		parser := fmt.Sprintf("echo 'abi <abi/4.0>, profile %s %s/bin/proa flags=(unconfined) { userns, }' | apparmor_parser ", u.name, dir)
+		u.root(parser + "-Kr")
+		t.Cleanup(func() { u.root(parser + "-KR") })
+	}
 	roots, _ := filepath.Glob("/sys/fs/cgroup/*/cgroup.procs") // v1; the pattern is valid
 	if _, err := os.Stat("/sys/fs/cgroup/cgroup.procs"); err == nil {
 		roots = []string{"/sys/fs/cgroup/cgroup.procs"}
@@ -72,7 +78,8 @@ func (u *ordinaryUser) run(script string) string {
 	u.Helper()
 	join := ""
 	for _, cgroup := range u.cgroups {
-		join += "echo $$ >" + cgroup + "/cgroup.procs; "
+		// On cgroup v2, proa moves the processes to a leaf, after which the parent accepts none.
+		join += "d=" + cgroup + "; while [ -d $d/init ]; do d=$d/init; done; echo $$ >$d/cgroup.procs; "
 	}
 	cmd := exec.CommandContext(u.Context(), "sh", "-c", join+`exec setpriv --reuid "$0" --regid "$0" --init-groups sh -c "$1"`, u.name, script)
 	cmd.Dir = u.home

@@ -35,6 +35,10 @@ func kernelCluster(s *session) error {
 	checkSignals(s)
 	checkCgroups(s)
 	checkUsage(s)
+	s.expect("pods can be stopped after a binary without the profile has started a cluster", "(?s)is Ready.*gone", `cp -r /usr/local/bin second
+		sudo second/proa up --service=false --data-dir /var/tmp/second --kubeconfig /var/tmp/second.config --api-port 7443 &&
+			proa kubectl delete pod limited --grace-period=1 --timeout=25s && echo gone
+		sudo second/proa down --purge --data-dir /var/tmp/second; rm -r second`)
 	const elsewhere = "sudo unshare --mount --propagation slave "
 	s.expect("down from another mount namespace is rejected", "(?s)nsenter --target 1 --mount --net.*\nactive", elsewhere+"proa down || systemctl is-active proa")
 	s.expect("down --keep-pods and up from there use the unit", "(?s)\ninactive.*\nactive",
@@ -72,6 +76,8 @@ func checkUsage(s *session) {
 	const metrics = "proa kubectl get --raw /api/v1/nodes/$(hostname)/proxy/metrics/"
 	s.expect("the node, pods and containers have pressure in fractions of seconds", "^3\n$",
 		metrics+`cadvisor | grep -cE '^container_pressure_cpu_waiting_seconds_total.*(id="/"|pod="limited").*} [0-9]+\.[0-9]'`)
+	s.expect("a pod's network series have containerd's labels", `container_network_receive_bytes_total\{container="",.*image="pause",.*pod="limited"`,
+		metrics+"cadvisor | grep ^container_network_receive_bytes")
 	s.expect("containers report their swap limit", `container_swap_limit_bytes\{.*"limited"\} 0`, metrics+"resource")
 	// SysRq f calls the OOM killer, which picks the process with the highest score.
 	s.expect("a host-wide OOM kill is an event", "System OOM encountered, victim process: tail", `choom -n 1000 -- tail -f /dev/null &

@@ -16,13 +16,21 @@ func kernelParts() []part {
 	parts := []part{{"cluster", kernelCluster}, {"labelled", labelled}, critest.part()}
 	parts = append(parts, upstreamParts()...)
 	for _, pkg := range kernelPackages {
-		parts = append(parts, goTests("go", pkg, "").part())
+		parts = append(parts, goTests("go", "internal/"+pkg, "", ".*").part())
 	}
+	parts = append(parts, goTests("go", "test/e2e", "", kernelE2E+"|"+systemdE2E).part())
 	for _, pkg := range cgroupPackages {
-		parts = append(parts, goTests("container", pkg, asInCI).part())
+		parts = append(parts, goTests("container", "internal/"+pkg, asInCI, ".*").part())
 	}
-	return parts
+	return append(parts, goTests("container", "test/e2e", asInCI, kernelE2E).part())
 }
+
+// The tests of test/e2e that depend on the cgroup version, swap or AppArmor, and one that systemd could disturb.
+const (
+	kernelE2E = "RootlessUser|ResizeInPlace|CgroupLimitsInContainer|OutOfMemory.*|PodsCannotUseReservedMemory|ResourceUsage|" +
+		"SysctlsAndAppArmor|UserNamespace|CapabilitiesAndPrivileges|ReadOnlySysCoversHostCgroups"
+	systemdE2E = "PodsSurviveServerKill"
+)
 
 // cgroupPackages are the packages below internal/ whose tests create cgroups, which works differently in a container.
 var cgroupPackages = []string{"runtime/keeper/cgroup", "runtime/keeper/server", "runtime/cri"}
@@ -46,14 +54,15 @@ var critest = suite{
 	script: "rm -rf /var/tmp/critest; cp -r .cache/critest /var/tmp; cd /usr/local; /var/tmp/critest/run -packed -out /var/tmp/critest",
 }
 
-// goTests returns the tests of a package. The wrapper is shell text that precedes their command.
-func goTests(group, pkg, wrapper string) suite {
+// goTests returns the matching tests of a package. The wrapper is shell text that precedes their command.
+func goTests(group, dir, wrapper, tests string) suite {
+	pkg := strings.TrimPrefix(dir, "internal/")
 	binary := path.Join(results, fileName(pkg)+".test")
 	return suite{
 		name:  group + "/" + pkg,
-		build: []string{"test", "-c", "-vet=off", "-o", binary, "./internal/" + pkg},
-		script: fmt.Sprintf("install %s /usr/local/bin; %s env --chdir /src/internal/%s PROA_KEEPER_PROGRAMS=/usr/local/bin /usr/local/bin/%s -test.v -test.timeout 20m",
-			binary, wrapper, pkg, path.Base(binary)),
+		build: []string{"test", "-c", "-vet=off", "-o", binary, "./" + dir},
+		script: fmt.Sprintf("install %s /usr/local/bin; %s env --chdir /src/%s PROA_KEEPER_PROGRAMS=/usr/local/bin /usr/local/bin/%s -test.v -test.timeout 20m -test.run %s",
+			binary, wrapper, dir, path.Base(binary), quote("^(Test|Fuzz)("+tests+")$")),
 	}
 }
 

@@ -14,7 +14,7 @@ var nodeSpecs = []struct{ name, focus string }{
 }
 
 // e2eSpecs selects such tests of the e2e suite, other than those that the node suite has too.
-const e2eSpecs = `AppArmor load|Downward API tests for pod level resources`
+const e2eSpecs = `AppArmor load|Downward API tests for pod level resources|InPlace Resize Container .(resource-quota|limit-ranger|deferred-resizes).`
 
 // comparedPods selects the pods of compare-pods with resources, security contexts, exec and probes.
 const comparedPods = `resources|guaranteed|burstable|resize|oom|cgroup|privileg|capabilit|seccomp|apparmor|user|groups|sysctl|exec|probe`

@@ -26,7 +26,7 @@ func TestUpgrade(t *testing.T) {
 	old := oldRelease(t, firstRelease)
 	c := newCluster(t)
 	today := c.Binary
-	c.Binary = old
+	c.Binary, c.FirstRelease = old, true
 	v := start(t, c)
 	writes, counts := v.write(2), v.count()
 	var ended []exits
@@ -40,7 +40,7 @@ func TestUpgrade(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		c.Binary = binary
+		c.Binary, c.FirstRelease = binary, binary == old
 		v.up()
 	}
 	writes()

@@ -26,10 +26,6 @@
   key: /token$
   upstream: https://kubernetes\.default\.svc\.cluster\.local
   proa: https://kubernetes\.default\.svc
-- reason: Pods together are limited to the node's memory only if some of it is reserved.
-  key: cgroup effective memory limit$
-  upstream: ^\d{10,13}$
-  proa: ^92233720368\d{8}$
 
 # Isolation
 - reason: A dropped capability may have the prefix CAP_. containerd ignores such a name and leaves the capability.
