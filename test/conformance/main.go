@@ -53,6 +53,7 @@ type config struct {
 	hosts     int
 	dual      bool
 	limit     time.Duration
+	batch     time.Duration
 	keep      bool
 	rerun     bool
 	list      bool
@@ -76,6 +77,7 @@ func parse(args []string) (config, error) {
 	f.IntVar(&c.hosts, "hosts", 6, "with -node, number of independent test nodes to shard the serial tests across")
 	f.BoolVar(&c.dual, "dual", false, "run a dual-stack cluster, IPv4 first")
 	f.DurationVar(&c.limit, "limit", 15*time.Minute, "timeout per test")
+	f.DurationVar(&c.batch, "batch", 0, "expected duration of the tests that share a process (default: 2m in the node suite, otherwise one test each)")
 	f.BoolVar(&c.keep, "keep", false, "reuse the previous run's cluster, and leave it running")
 	f.BoolVar(&c.rerun, "rerun", false, "keep the previous run's passed and skipped results, and rerun the other tests")
 	f.BoolVar(&c.list, "list", false, "list the tests without running them")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -74,7 +75,7 @@ func (c config) judgeNode(ctx context.Context, made assets.Assets, specs []suite
 	if err != nil {
 		return err
 	}
-	q := queue{budget: 2 * time.Minute, version: version, results: results, out: os.Stderr}
+	q := queue{budget: cmp.Or(c.batch, 2*time.Minute), version: version, results: results, out: os.Stderr}
 	for i := range c.hosts {
 		host := &testnode.Host{Config: testnode.Config{
 			Binary: binary, Dir: filepath.Join(results.Dir(), fmt.Sprint("host", i)), Assets: made, Logs: results.Logs(), Limit: c.limit,

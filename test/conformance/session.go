@@ -138,7 +138,7 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	if !proa.Two { // another cluster of this machine may have /var/lib/kubelet
 		e2e.Args = append(e2e.Args, "--kubelet-root-dir="+proa.Data)
 	}
-	q := queue{runners: []runner{e2e}, version: version, results: results, out: os.Stderr}
+	q := queue{budget: c.batch, runners: []runner{e2e}, version: version, results: results, out: os.Stderr}
 	return q.runAll(ctx, specs, c.parallel)
 }
 

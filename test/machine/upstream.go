@@ -22,7 +22,7 @@ const comparedPods = `resources|guaranteed|burstable|resize|oom|cgroup|privileg|
 // upstreamParts returns the parts that run upstream's suites and the comparison with the kubelet.
 func upstreamParts() (parts []part) {
 	for _, group := range nodeSpecs {
-		parts = append(parts, conformance("node/"+group.name, true, "-hosts 1 -parallel 2 -focus "+quote(group.focus)).part())
+		parts = append(parts, conformance("node/"+group.name, true, "-hosts 1 -parallel 4 -focus "+quote(group.focus)).part())
 	}
 	pods := suite{
 		name:   "compare-pods",
@@ -32,13 +32,14 @@ func upstreamParts() (parts []part) {
 	return append(parts, conformance("e2e", false, "-any -nodes 1 -parallel 1 -focus "+quote(e2eSpecs)).part(), pods.part())
 }
 
-// conformance returns a run of the node suite or of the e2e suite.
+// conformance returns a run of the node suite or of the e2e suite. Its batches are large, because starting the emulated
+// suite costs more than most specs.
 func conformance(name string, node bool, args string) suite {
 	which := fmt.Sprint("-node=", node)
 	return suite{
 		name:   name,
 		build:  []string{"-C", "test/conformance", "run", ".", which, "-pack", "../../" + results + "/suites"},
-		script: unpack("suites") + "suites/run -packed suites -root . -limit 45m " + which + " " + args,
+		script: unpack("suites") + "suites/run -packed suites -root . -limit 45m -batch 40m " + which + " " + args,
 	}
 }
 
