@@ -163,7 +163,7 @@ func TestUserNamespace(t *testing.T) {
 	s.apply(probes("own", "  hostUsers: false\n  volumes: [{name: disk, emptyDir: {}}, {name: memory, emptyDir: {medium: Memory}}]",
 		probe{"c", "", "cat /proc/self/uid_map; stat -c %u / /disk /memory /etc/hosts /etc/resolv.conf; touch /disk/f /memory/f /f && stat -c %u /disk/f /memory/f /f; mount -t tmpfs none /tmp 2>/dev/null || echo no mounts",
 			", volumeMounts: [{name: disk, mountPath: /disk}, {name: memory, mountPath: /memory}]"},
-		probe{"nested", "tools:1", "unshare -Urmpf sh -c 'mount -t proc none /proc && id -u'", ", securityContext: {runAsUser: 0, procMount: Unmasked, seccompProfile: {type: Unconfined}}"},
+		probe{"nested", "tools:1", "unshare -Urmpf sh -c 'mount -t proc none /proc && id -u'", ", securityContext: {runAsUser: 0, procMount: Unmasked, seccompProfile: {type: Unconfined}, appArmorProfile: {type: Unconfined}}"},
 	))
 	s.ended("own")
 	out := strings.Fields(s.kubectl("logs", "own", "-c", "c"))
