@@ -35,7 +35,9 @@ func (d *decision) applyAllocation() {
 			changed = append(changed, ContainerResize{Container: v.spec.Name, ContainerID: v.inst.ID, From: *v.mem.Resources})
 		}
 	}
-	if (len(changed) > 0 || !sized && !late) && !d.inProgress(ResizePod, "") {
+	// All three actions write the pod's cgroup. If they overlapped, the larger, interim limits could be written last.
+	busy := d.inProgress(ResizePod, "") || d.inProgress(StartContainer, "") || d.inProgress(EnsureCgroup, "")
+	if (len(changed) > 0 || !sized && !late) && !busy {
 		d.request(Action{
 			ID: fmt.Sprintf("resize:%d", d.in.Pod.Generation), Kind: ResizePod,
 			CgroupAllocation: d.mem.CgroupAllocation, Target: d.mem.Allocated, Resizes: changed,

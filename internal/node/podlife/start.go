@@ -43,6 +43,10 @@ func (d *decision) startContainer(v *containerState, why string) {
 // requestStart requests a container start. If id is set, that existing container is started;
 // otherwise a new one is created.
 func (d *decision) requestStart(v *containerState, attempt int, id, why string) {
+	if d.inProgress(ResizePod, "") { // see applyAllocation
+		d.waitFor(v.spec.Name, "the pod's resize to finish", time.Time{})
+		return
+	}
 	before := len(d.out.Actions)
 	d.request(Action{
 		ID: fmt.Sprintf("start:%s:%d", v.spec.Name, attempt), Kind: StartContainer,
