@@ -19,6 +19,11 @@ const e2eSpecs = `AppArmor load|Downward API tests for pod level resources|InPla
 // comparedPods selects the pods of compare-pods with resources, security contexts, exec and probes.
 const comparedPods = `resources|guaranteed|burstable|resize|oom|cgroup|privileg|capabilit|seccomp|apparmor|user|groups|sysctl|exec|probe`
 
+// asService runs a command outside the login session, whose limits and login UID containerd would pass on to containers.
+// The limits are those that proa gives them. The hosts' disks must not be in /tmp, which is a tmpfs.
+const asService = "systemd-run --quiet --wait --pipe --collect --same-dir --uid=root -E TMPDIR=/var/tmp -E PROA_IMAGE_CACHE " +
+	"-p LimitNOFILE=1048576 -p LimitNPROC=infinity -p LimitCORE=infinity -p TasksMax=infinity -p IgnoreSIGPIPE=no -p OOMPolicy=continue env "
+
 // upstreamParts returns the parts that run upstream's suites and the comparison with the kubelet.
 func upstreamParts() (parts []part) {
 	for _, group := range nodeSpecs {
@@ -27,7 +32,7 @@ func upstreamParts() (parts []part) {
 	pods := suite{
 		name:   "compare-pods",
 		build:  []string{"-C", "test/conformance", "run", "./comparepods", "-pack", "../../" + results + "/pods"},
-		script: unpack("pods") + "pods/run -packed pods -root . -parallel 2 -focus " + quote(comparedPods),
+		script: unpack("pods") + asService + "pods/run -packed pods -root . -parallel 2 -focus " + quote(comparedPods),
 	}
 	return append(parts, conformance("e2e", false, "-any -nodes 1 -parallel 1 -focus "+quote(e2eSpecs)).part(), pods.part())
 }

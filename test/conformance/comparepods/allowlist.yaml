@@ -51,8 +51,8 @@
   proa: " 0:0$"
 - reason: The mount's options show that owner.
   key: ": mount /dev/shm$"
-  upstream: \);$
-  proa: ',uid=SHIFTED,gid=SHIFTED\);$'
+  upstream: size=65536k
+  proa: size=65536k,uid=SHIFTED,gid=SHIFTED
 - reason: The symbolic links in a volume belong to root. With another owner, fs.protected_symlinks would keep other users, root included, from following them.
   key: ": file "
   upstream: ^Lrwxrwxrwx \d+:\d+ -> \.\.

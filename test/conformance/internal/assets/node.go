@@ -27,6 +27,10 @@ type Node struct {
 // referenceTags leave out what the comparison does not use. They include proa's tags, to share its build cache.
 const referenceTags = "kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo,seccomp,no_btrfs,no_devmapper,no_zfs,no_rdt,nri_no_wasm,runc_nocriu,urfave_cli_no_docs"
 
+// referenceLink links statically, as runc's releases and the keeper are. A seccomp profile can allow only the system calls
+// that libseccomp knows, so both sides need the build host's version when they run on another host.
+const referenceLink = "-s -w -extldflags -static"
+
 // MakeNode builds what is missing. The paths change whenever the sources do.
 func MakeNode(ctx context.Context, c Config) (Node, error) {
 	b, unlock, err := newBuilder(ctx, c)
@@ -43,7 +47,7 @@ func MakeNode(ctx context.Context, c Config) (Node, error) {
 	}
 	n := Node{
 		Kubelet: filepath.Join(dir, "kubelet"),
-		Runtime: filepath.Join(b.Cache, "runtime-"+digest(referenceSource+referenceTags)),
+		Runtime: filepath.Join(b.Cache, "runtime-"+digest(referenceSource+referenceTags+referenceLink)),
 		Images:  filepath.Join(dir, "images-"+digest(probeSource+fmt.Sprint(probeImages("")))),
 	}
 	if err := b.build(ctx, n.Kubelet, "k8s.io/kubernetes/cmd/kubelet"); err != nil {
@@ -51,7 +55,7 @@ func MakeNode(ctx context.Context, c Config) (Node, error) {
 	}
 	err = once(ctx, n.Runtime, func(ctx context.Context, out string) error {
 		return b.runWithCgo(ctx, "containerd, runc and CoreDNS (some minutes, once)",
-			"-C", reference, "build", "-tags", referenceTags, "-ldflags", "-s -w", "-o", out+"/", "tool", "./coredns")
+			"-C", reference, "build", "-tags", referenceTags, "-ldflags", referenceLink, "-o", out+"/", "tool", "./coredns")
 	})
 	if err != nil {
 		return n, err
