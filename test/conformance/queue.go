@@ -64,7 +64,8 @@ func (q *queue) runAll(ctx context.Context, specs []suite.Spec, n int) error {
 func (q *queue) runTogether(ctx context.Context, r runner, specs []suite.Spec, n int) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(n)
-	for _, batch := range suite.Batches(specs, q.results.Took, q.budget) {
+	budget := min(q.budget, suite.Share(specs, q.results.Took, n))
+	for _, batch := range suite.Batches(specs, q.results.Took, budget) {
 		group.Go(func() error { return q.run(ctx, r, batch) })
 	}
 	return group.Wait()

@@ -122,8 +122,10 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	if !c.keep {
 		defer func() { err = errors.Join(err, proa.Purge(context.WithoutCancel(ctx))) }()
 	}
-	if err := proa.Import(ctx, made.Images); err != nil {
-		return err
+	if !c.transfer.IsPacked() { // an emulated host would take many minutes, so it pulls only the images that it needs
+		if err := proa.Import(ctx, made.Images); err != nil {
+			return err
+		}
 	}
 	if err := proa.PullFrom(images.Port); err != nil {
 		return err

@@ -77,6 +77,7 @@ func Make(ctx context.Context, c Config) (Assets, error) {
 		{filepath.Join(a.Programs, "pause"), b.makeBinaries}, // the last binary that it builds
 		{filepath.Join(a.Programs, "busybox"), b.makeBusybox},
 		{filepath.Join(a.Programs, "hostpathplugin"), b.makeProxy},
+		{filepath.Join(a.Programs, "apparmor"), b.makeAppArmor},
 		{a.Images, b.makeImages},
 	}
 	older, unlockOlder, err := b.forMinor(ctx)

@@ -45,6 +45,19 @@ func (b *builder) makeProxy(ctx context.Context, out string) error {
 	return b.run(ctx, "the driver proxy", "go", append(append([]string{"build"}, b.flags()...), "-o", out, "./hostpathplugin")...)
 }
 
+// makeAppArmor builds the suite's profile loader, and fills a directory with Debian's apparmor_parser and the C library.
+func (b *builder) makeAppArmor(ctx context.Context, out string) error {
+	if err := b.build(ctx, filepath.Join(b.programs(), "apparmor-loader"), "k8s.io/kubernetes/test/images/apparmor-loader"); err != nil {
+		return err
+	}
+	return b.run(ctx, "apparmor_parser", "sh", "-ec", `mkdir -p "$0/packages"; cd "$0/packages"
+apt-get -qq -o APT::Sandbox::User=root download apparmor libc6
+for package in *.deb; do dpkg-deb -x "$package" .; done
+take() { mv "$(find . -type f -name "$1")" "../$2"; }
+take apparmor_parser parser; take 'ld-linux*' ld.so; take libc.so.6 libc.so.6
+rm -r "$0/packages"`, out)
+}
+
 // makeBusybox builds Debian's busybox source without Debian's patches and with the default configuration, like the
 // official image. Debian's shell drops environment variables with names like a-b, which the suite checks for.
 func (b *builder) makeBusybox(ctx context.Context, out string) error {

@@ -80,6 +80,10 @@ func recipes(programs, source string) []recipe {
 		{imageutils.APIServer, busybox, []file{binary("sample-apiserver", "sample-apiserver")}, runs("/sample-apiserver")},
 		{imageutils.SampleDevicePlugin, busybox, []file{binary("sample-device-plugin", "sampledeviceplugin")}, runs("/sampledeviceplugin", "-alsologtostderr")},
 		{imageutils.RegressionIssue74839, busybox, []file{binary("regression-issue-74839", "regression-issue-74839")}, runs("/regression-issue-74839")},
+		{imageutils.AppArmorLoader, busybox, []file{
+			binary("apparmor-loader", "loader"), binary("apparmor/parser", "parser"), binary("apparmor/ld.so", "ld.so"), binary("apparmor/libc.so.6", "libc.so.6"),
+			{path: "sbin/apparmor_parser", mode: 0o755, body: "#!/bin/sh\nexec /ld.so --library-path / /parser \"$@\"\n"},
+		}, runs("/loader", "-logtostderr", "-v=2")},
 		{proxy, busybox, []file{binary("hostpathplugin", "hostpathplugin")}, runs("/hostpathplugin")},
 		{imageutils.ResourceConsumer, debian, []file{binary("resource-consumer", "consumer"), binary("consume-cpu", "consume-cpu")}, runs("/consumer")},
 	}

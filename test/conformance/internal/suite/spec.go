@@ -106,6 +106,16 @@ func Batches(specs []Spec, took func(name string) time.Duration, budget time.Dur
 	return batches
 }
 
+// Share returns a budget for Batches that spreads the specs over n processes.
+func Share(specs []Spec, took func(name string) time.Duration, n int) time.Duration {
+	var total, longest time.Duration
+	for _, s := range specs {
+		expected := cmp.Or(took(s.Name), s.estimate())
+		total, longest = total+expected, max(longest, expected)
+	}
+	return (total + longest*time.Duration(n-1)) / time.Duration(n)
+}
+
 // estimate returns the duration to assume for a spec that has never run.
 func (s Spec) estimate() time.Duration {
 	switch {
