@@ -81,8 +81,10 @@ func disruptionTarget(in Input, list []v1.PodCondition) []v1.PodCondition {
 // sandbox is ready, which implies that the volumes are mounted.
 func readyToStartContainers(in Input) v1.PodCondition {
 	c := v1.PodCondition{Type: v1.PodReadyToStartContainers, Status: v1.ConditionFalse, Reason: "PodSandboxNotReady"}
+	// The removal of a terminated pod's sandbox does not change its final status.
+	final := in.Memory.Terminal != nil && len(in.Memory.StoppedSandboxes) > 0
 	switch sandboxes := in.Observed.Sandboxes; {
-	case len(sandboxes) == 0:
+	case len(sandboxes) == 0 && !final:
 		c.Message = "no pod sandbox exists"
 	// Treat a terminated pod's sandbox as not ready right away: the pod may be deleted before the
 	// sandbox is seen to stop.

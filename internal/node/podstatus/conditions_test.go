@@ -41,3 +41,12 @@ func TestStaleConditionsInTheAPIAreReplaced(t *testing.T) {
 		t.Errorf("transition at %v", got)
 	}
 }
+
+func TestATerminatedPodWithoutASandbox(t *testing.T) {
+	for want, stopped := range map[string][]string{"pod sandbox is not ready": {"removed"}, "no pod sandbox exists": nil} {
+		memory := podlife.Memory{Terminal: &podlife.TerminalStatus{Phase: v1.PodFailed}, StoppedSandboxes: stopped}
+		if got := readyToStartContainers(Input{Memory: memory}).Message; got != want {
+			t.Errorf("stopped sandboxes %v: got %q, want %q", stopped, got, want)
+		}
+	}
+}
