@@ -15,6 +15,7 @@ import (
 
 	cfs "github.com/containerd/continuity/fs"
 	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -203,10 +204,17 @@ func (m *containerCreation) users(_ context.Context, in *spec.Input) (err error)
 }
 
 // chownEtc makes the root user of the pod's user namespace the owner of the pod's /etc files. It is a fallback for
-// kernels that do not support idmapped tmpfs mounts.
+// kernels that do not support idmapped tmpfs mounts, and for a container's /run, which is on overlayfs and supports none.
 func chownEtc(_ context.Context, in *spec.Input) error {
 	sb := &in.Sandbox
-	if len(sb.UIDMappings) == 0 || handlerFeatures().UserNamespaces {
+	if len(sb.UIDMappings) == 0 {
+		return nil
+	}
+	var dir unix.Statfs_t
+	if err := unix.Statfs(filepath.Dir(sb.Hostname), &dir); err != nil {
+		return fmt.Errorf("stat the pod's /etc files: %w", err)
+	}
+	if handlerFeatures().UserNamespaces && dir.Type != unix.OVERLAYFS_SUPER_MAGIC {
 		return nil
 	}
 	sb.EtcChowned = true
