@@ -22,7 +22,7 @@ func (e *Executor) resize(ctx context.Context, r Request) error {
 	if err := e.checkMemoryUsage(ctx, r); err != nil {
 		return err
 	}
-	if err := e.Cgroups.Ensure(r.Pod, largerOfBoth(r)); err != nil {
+	if err := e.ensureCgroup(r); err != nil {
 		return err
 	}
 	for _, c := range shrinkingFirst(r) {
@@ -36,8 +36,8 @@ func (e *Executor) resize(ctx context.Context, r Request) error {
 	return e.Cgroups.Ensure(r.Pod, container.PodResources(r.Pod))
 }
 
-// ensureCgroup creates the pod's cgroup. If the agent was restarted during a resize, each running container may have
-// either its old or its new limits, and cgroup v2 would kill it to enforce a lower limit on the pod.
+// ensureCgroup creates or grows the pod's cgroup. During a resize, even one that an agent restart interrupted, a container
+// may have its old or its new limits, and cgroup v2 would OOM-kill it to enforce a lower limit on the pod.
 func (e *Executor) ensureCgroup(r Request) error {
 	return e.Cgroups.Ensure(r.Pod, largerOfBoth(r))
 }

@@ -24,7 +24,7 @@ const runContainerError = "RunContainerError"
 func (e *Executor) startContainer(ctx context.Context, r Request) podlife.Outcome {
 	uncancelled := context.WithoutCancel(ctx)
 	if r.Action.CgroupAllocation != nil { // grow the pod's cgroup first, in case it is too small for this container
-		if err := e.Cgroups.Ensure(r.Pod, largerOfBoth(r)); err != nil {
+		if err := e.ensureCgroup(r); err != nil {
 			return failed("CreateContainerConfigError", err)
 		}
 	}

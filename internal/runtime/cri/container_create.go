@@ -204,7 +204,7 @@ func (m *containerCreation) users(_ context.Context, in *spec.Input) (err error)
 }
 
 // chownEtc makes the root user of the pod's user namespace the owner of the pod's /etc files. It is a fallback for
-// kernels that do not support idmapped tmpfs mounts, and for a container's /run, which is on overlayfs and supports none.
+// kernels that do not support idmapped tmpfs mounts, and for a /run on overlayfs, as when proa runs in a container.
 func chownEtc(_ context.Context, in *spec.Input) error {
 	sb := &in.Sandbox
 	if len(sb.UIDMappings) == 0 {
