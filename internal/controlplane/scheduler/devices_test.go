@@ -9,6 +9,9 @@ import (
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 )
 
 const driver = "gpu.example.com"
@@ -145,5 +148,38 @@ func TestExtendedResourcesAreDevices(t *testing.T) {
 	c.eventuallyOn("late", "plugin")
 	if status := c.pod("late").Status.ExtendedResourceClaimStatus; status != nil {
 		t.Errorf("a node with a device plugin got devices by a claim: %+v", status)
+	}
+}
+
+// The nodes differ only in their devices, so the share of allocated devices decides.
+func TestDevicesCountInResourceScores(t *testing.T) {
+	const gpu = "example.com/gpu"
+	for strategy, nodes := range map[string][]string{
+		"LeastAllocated": {"five", "five", "two", "five", "five"},
+		"MostAllocated":  {"two", "two", "five"},
+	} {
+		t.Run(strategy, func(t *testing.T) {
+			profiles, err := profile.Parse([]byte(`{"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "profiles": [{"pluginConfig": [
+				{"name": "NodeResourcesFit", "args": {"scoringStrategy": {"type": "` + strategy + `", "resources": [{"name": "` + gpu + `"}]}}}]}]}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := startServer(t, func(c *scheduler.Config) { c.Profiles = profiles })
+			c.addNode("two", "4")
+			c.addNode("five", "4")
+			c.addDevices("two", "a", "b", "large")
+			c.addDevices("five", "a", "b", "c", "d", "e")
+			_, err = c.Client.ResourceV1().DeviceClasses().Create(t.Context(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}, Spec: resourceapi.DeviceClassSpec{
+				ExtendedResourceName: new(gpu),
+				Selectors:            []resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: `!device.attributes["` + driver + `"].large`}}},
+			}}, metav1.CreateOptions{})
+			c.must(err)
+			c.runScheduler()
+			for i, node := range nodes {
+				name := fmt.Sprint("p", i)
+				c.addPod(name, "0", func(p *v1.Pod) { p.Spec.Containers[0].Resources.Limits = v1.ResourceList{gpu: resource.MustParse("1")} })
+				c.eventuallyOn(name, node)
+			}
+		})
 	}
 }

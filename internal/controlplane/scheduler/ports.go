@@ -79,6 +79,8 @@ type DeviceAllocator interface {
 type ExtendedResourceProvider interface {
 	// ProvidesExtendedResource reports whether DRA devices can provide the resource on nodes that do not advertise it.
 	ProvidesExtendedResource(resource v1.ResourceName) bool
+	// CountDevices returns how many devices provide the resource to the node, and how many of them are allocated.
+	CountDevices(node *v1.Node, resource v1.ResourceName) (total, allocated int64)
 }
 
 // Reservation holds the volumes or devices that Reserve has set aside for a pod.

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -42,10 +41,18 @@ func (r PodRequest) defaultSelector() (selector labels.Selector, final bool) {
 
 // isProvidedByClaims reports whether devices can meet the pod's request for an extended resource.
 func (r PodRequest) isProvidedByClaims(resource v1.ResourceName) bool {
-	return slices.ContainsFunc(r.Claims, func(c PodClaims) bool {
-		provider, ok := c.(ExtendedResourceProvider)
-		return ok && provider.ProvidesExtendedResource(resource)
-	})
+	provider := r.resourceProvider()
+	return provider != nil && provider.ProvidesExtendedResource(resource)
+}
+
+// resourceProvider returns the pod's claims that may provide extended resources, or nil if it has none.
+func (r PodRequest) resourceProvider() ExtendedResourceProvider {
+	for _, c := range r.Claims {
+		if provider, ok := c.(ExtendedResourceProvider); ok {
+			return provider
+		}
+	}
+	return nil
 }
 
 // devices returns the pod's device claims, or nil if it has none.

@@ -14,6 +14,7 @@ import (
 type scoredRequests struct {
 	profile           *profile.Profile
 	requests, nonZero quantities
+	devices           ExtendedResourceProvider // nil if the pod uses no devices
 }
 
 // resourceScore caches a node's last scoreResources result. The cache is effective because pods in a burst have the
@@ -28,10 +29,17 @@ type resourceScore struct {
 func scoreResources(p *placement, nodes []*node, scores []int64) {
 	want := p.cluster.scratch.scored
 	if want == nil || want.profile != p.class.profile || !want.requests.equal(p.pod.requests) || !want.nonZero.equal(p.pod.nonZeroRequests) {
-		want = &scoredRequests{p.class.profile, p.pod.requests, p.pod.nonZeroRequests}
+		want = &scoredRequests{p.class.profile, p.pod.requests, p.pod.nonZeroRequests, nil}
 		p.cluster.scratch.scored = want
 	}
 	fit, balanced := want.profile.Weights["NodeResourcesFit"], want.profile.Weights["NodeResourcesBalancedAllocation"]
+	if devices := p.request.resourceProvider(); devices != nil { // not cached, because devices change independently of nodes
+		want := &scoredRequests{want.profile, want.requests, want.nonZero, devices}
+		for i, n := range nodes {
+			scores[i] = fit*fitScore(n, want) + balanced*balancedAllocation(n, want)
+		}
+		return
+	}
 	for i, n := range nodes {
 		if !n.scored.valid || n.scored.requests != want {
 			n.scored = resourceScore{true, want, fit*fitScore(n, want) + balanced*balancedAllocation(n, want)}
@@ -55,6 +63,10 @@ func (s *scoredRequests) usage(n *node, name string, nonZero bool) (allocatable,
 	case name == v1.ResourceEphemeralStorage:
 		return n.allocatable.ephemeralStorage, n.requested.ephemeralStorage, s.requests.ephemeralStorage
 	case s.requests.others[name] > 0:
+		if s.devices != nil && n.allocatable.others[name] == 0 && s.devices.ProvidesExtendedResource(name) {
+			allocatable, requested = s.devices.CountDevices(n.object, name)
+			return allocatable, requested, s.requests.others[name]
+		}
 		return n.allocatable.others[name], n.requested.others[name], s.requests.others[name]
 	}
 	return 0, 0, 0

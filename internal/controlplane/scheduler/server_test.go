@@ -37,7 +37,7 @@ func start(t testing.TB) cluster {
 }
 
 // startServer returns a cluster whose scheduler does not run yet.
-func startServer(t testing.TB) cluster {
+func startServer(t testing.TB, change ...func(*scheduler.Config)) cluster {
 	t.Helper()
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel()
@@ -53,10 +53,14 @@ func startServer(t testing.TB) cluster {
 	c.must(err)
 	binder, err := volumes.New(s.Client, factory)
 	c.must(err)
-	sched, err := scheduler.New(scheduler.Config{
+	config := scheduler.Config{
 		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator, Volumes: binder,
 		Recorder: events.NewRecorder(scheme.Scheme, v1.EventSource{Component: scheduler.Name}),
-	})
+	}
+	for _, f := range change {
+		f(&config)
+	}
+	sched, err := scheduler.New(config)
 	c.must(err)
 	c.scheduler = sched
 	factory.Start(ctx.Done())

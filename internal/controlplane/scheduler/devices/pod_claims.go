@@ -42,6 +42,10 @@ type podClaims struct {
 	// Allocations that Filter found, by node name.
 	results       map[string]result
 	allocationErr error // error from Filter that fails the whole attempt
+
+	published []*resourceapi.ResourceSlice // all slices at the start of the attempt
+	inUse     structured.AllocatedState    // all allocations at the start of the attempt
+	inClass   map[classDevice]bool         // results of isInClass
 }
 
 // result holds the allocations that Filter found on a node: one per unallocated claim, followed by one for the extended
@@ -60,7 +64,7 @@ var (
 
 func newPodClaims(b *Binder, pod *v1.Pod) *podClaims {
 	return &podClaims{
-		Binder: b, pod: pod, results: map[string]result{},
+		Binder: b, pod: pod, results: map[string]result{}, inClass: map[classDevice]bool{},
 		reachable: map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector{}, unreachable: map[*resourceapi.ResourceClaim]bool{},
 	}
 }
@@ -84,16 +88,19 @@ func (p *podClaims) add(claim *resourceapi.ResourceClaim) (allNodes string, err 
 	return p.classes.missing(claim), nil
 }
 
-// prepare creates the allocator if there is something to allocate.
-func (p *podClaims) prepare() error {
+// prepare reads the devices if the pod needs them, and creates the allocator if there is something to allocate.
+func (p *podClaims) prepare() (err error) {
+	if len(p.free) == 0 && len(p.deviceClassOf) == 0 {
+		return nil
+	}
+	if p.published, err = p.slices.ListPatchedResourceSlices(); err != nil {
+		return err
+	}
+	p.inUse = p.allocated.devices()
 	if len(p.free) == 0 && len(p.extended) == 0 {
 		return nil
 	}
-	slices, err := p.slices.ListPatchedResourceSlices()
-	if err != nil {
-		return err
-	}
-	p.allocator, err = structured.NewAllocator(context.Background(), features, p.allocated.devices(), p.classes, slices, p.Binder.selectors)
+	p.allocator, err = structured.NewAllocator(context.Background(), features, p.inUse, p.classes, p.published, p.Binder.selectors)
 	return err
 }
 
