@@ -8,12 +8,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 
+	"github.com/moby/sys/userns"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	mount "k8s.io/mount-utils"
 	"k8s.io/utils/exec"
+	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/kube/localpath"
 )
@@ -77,6 +81,30 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 		}
 		return setGroup(directory, fsGroup(v.pod), false, changePolicy(v.pod))
 	})
+}
+
+// atimeOptions returns the mount options of a local directory that apply in containers: those for access times. The
+// others have no effect upstream either, because runc resets them. It returns none if the node or the pod is in a user
+// namespace, where the kernel locks the access time flags and the container would fail to start.
+func (l local) atimeOptions(v *podVolume) (options []string) {
+	if userns.RunningInUserNS() || !ptr.Deref(v.pod.Spec.HostUsers, true) {
+		return nil
+	}
+	if info, err := os.Stat(l.path); err != nil || !info.IsDir() {
+		return nil
+	}
+	all := strings.Split(strings.Join(mountOptions(v.persistent), ","), ",") // an entry may hold several options
+	// These modes are mutually exclusive, and listed in mount(2)'s order of precedence.
+	for _, mode := range []string{"strictatime", "noatime", "relatime"} {
+		if slices.Contains(all, mode) {
+			options = append(options, mode)
+			break
+		}
+	}
+	if slices.Contains(all, "nodiratime") {
+		options = append(options, "nodiratime")
+	}
+	return options
 }
 
 // formatting serializes mountDevice, so that two pods starting concurrently cannot both find a device empty and format it.

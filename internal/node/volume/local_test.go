@@ -162,3 +162,30 @@ func TestReadOnlyLocalVolumeIsNotFormatted(t *testing.T) {
 		t.Errorf("a blank device in a read-only claim: %v", err)
 	}
 }
+
+func TestLocalDirectoryKeepsItsAccessTimeOptions(t *testing.T) {
+	for _, c := range []struct {
+		options, want string
+		hostUsers     *bool
+	}{
+		{},
+		{options: "noexec noatime rshared", want: "noatime"},
+		{options: "nodiratime,relatime nodev", want: "relatime nodiratime"},
+		{options: "strictatime noatime", want: "strictatime"},
+		{options: "noatime", hostUsers: new(false)},
+	} {
+		claim, volume := claimFor("data", v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: t.TempDir()}})
+		volume.Spec.MountOptions = strings.Fields(c.options)
+		r := newRig(t, claim, volume)
+		pod := podWith(volumeOf("data", v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}))
+		pod.Spec.HostUsers = c.hostUsers
+		r.setup(pod)
+		mounts, err := r.m.Mounts(t.Context(), pod, &v1.Container{VolumeMounts: []v1.VolumeMount{{Name: "data", MountPath: "/v"}}}, nil, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(mounts[0].MountOptions, " "); got != c.want {
+			t.Errorf("%q: got %q, want %q", c.options, got, c.want)
+		}
+	}
+}

@@ -70,6 +70,10 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 		MountOptions:      want.BindMountOptions,
 		SelinuxRelabel:    relabels(v.kind),
 	}
+	// A recursively read-only mount updates no access times, and any option would reset the flags that it inherits.
+	if l, is := v.kind.(local); is && !recursive {
+		out.MountOptions = slices.Concat(out.MountOptions, l.atimeOptions(v))
+	}
 	if !filepath.IsAbs(out.ContainerPath) {
 		out.ContainerPath = "/" + out.ContainerPath
 	}

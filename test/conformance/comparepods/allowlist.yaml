@@ -200,11 +200,6 @@
   key: '(/cpu|INIT_CPU)$'
   upstream: '^"(\d+000|0)"$'
   proa: '^"500"$'
-- reason: A local directory has no mount options of its own. Upstream keeps only those for access times.
-  pod: ^claim-gid-and-options$
-  key: '^main: mount /v$'
-  upstream: 'noatime'
-  proa: 'relatime'
 - reason: The container's own cgroups are not mounted if a volume at /sys would hide them, and readOnly is recursive there.
   pod: ^host-sys$
   key: '^main: mount /sys/'
@@ -220,16 +215,6 @@
   key: ': status\.(reason|message)$'
   upstream: *absent
   proa: '^[Mm]ine$'
-- reason: If the last init container succeeds while the pod stops, the main containers are reported as terminated.
-  pod: ^deadline-in-init$
-  key: '\[main\]\.state\.terminated\.'
-  upstream: *absent
-  proa: '^(137|ContainerStatusUnknown|The container could not be located .*)$'
-- reason: They are not reported as waiting.
-  pod: ^deadline-in-init$
-  key: '\[main\]\.state\.waiting\.reason$|^main: log$'
-  upstream: '(waiting to start: )?PodInitializing$'
-  proa: '^\(absent\)$|terminated$'
 - reason: A static pod's UID is hashed before defaults are applied, so that an upgrade does not restart it. Spelling out a default does.
   pod: ^static-explicit-default$
   key: '^main#2: marks$'
