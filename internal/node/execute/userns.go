@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/moby/sys/user"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -30,12 +29,17 @@ func (r idRange) overlaps(other idRange) bool {
 	return r.first < other.first+other.blocks && other.first < r.first+r.blocks
 }
 
+func (r idRange) within(other idRange) bool {
+	return other.first <= r.first && r.first+r.blocks <= other.first+other.blocks
+}
+
 // Userns allocates ranges of IDs to pods. The allocation is persisted in the pods' data directories.
 type Userns struct {
 	dir    string
 	blocks uint32 // number of ID blocks allocated to each new pod
 	// subordinate lists the subuid(5) and subgid(5) files that assign ID ranges to host users.
 	subordinate []string
+	passwd      string // path of the passwd(5) file
 
 	mu     sync.Mutex
 	ranges map[types.UID]idRange
@@ -44,7 +48,7 @@ type Userns struct {
 // OpenUserns reads the existing allocations. New pods get idsPerPod IDs, a multiple of IDBlock; 0 means one block.
 func OpenUserns(podsDir string, idsPerPod int64) (*Userns, error) {
 	u := &Userns{dir: podsDir, blocks: uint32(max(idsPerPod/IDBlock, 1)), ranges: map[types.UID]idRange{}}
-	u.subordinate = []string{"/etc/subuid", "/etc/subgid"}
+	u.subordinate, u.passwd = []string{"/etc/subuid", "/etc/subgid"}, "/etc/passwd"
 	files, err := filepath.Glob(filepath.Join(podsDir, "*", "userns"))
 	if err != nil {
 		return nil, fmt.Errorf("read user namespaces: %w", err)
@@ -84,11 +88,14 @@ func (u *Userns) allocate(uid types.UID) (idRange, error) {
 	if r, ok := u.ranges[uid]; ok {
 		return r, nil
 	}
-	reserved, err := subordinateRanges(u.subordinate)
+	host, err := readSubordinateIDs(u.passwd, u.subordinate)
 	if err != nil {
 		return idRange{}, err
 	}
-	r, ok := u.free(reserved)
+	r, ok := u.free(host)
+	if !ok && len(host.pools) > 0 {
+		return idRange{}, fmt.Errorf("the subordinate IDs of the user %s have no free range of %d IDs that starts at a multiple of that number", podsUser, u.blocks*IDBlock)
+	}
 	if !ok {
 		return idRange{}, errors.New("no range of user IDs is left")
 	}
@@ -103,36 +110,15 @@ func (u *Userns) allocate(uid types.UID) (idRange, error) {
 	return r, nil
 }
 
-// free returns the first ID range that is neither reserved nor allocated to a pod.
-func (u *Userns) free(reserved []idRange) (idRange, bool) {
-	taken := slices.AppendSeq(reserved, maps.Values(u.ranges))
+// free returns the first ID range that the host allows and that is not allocated to a pod.
+func (u *Userns) free(host subordinateIDs) (idRange, bool) {
+	taken := slices.Collect(maps.Values(u.ranges))
 	for r := (idRange{u.blocks, u.blocks}); r.first+r.blocks <= lastBlock+1; r.first += u.blocks {
-		if !slices.ContainsFunc(taken, r.overlaps) {
+		if host.allow(r) && !slices.ContainsFunc(taken, r.overlaps) {
 			return r, true
 		}
 	}
 	return idRange{}, false
-}
-
-// subordinateRanges returns the ID ranges that the subuid and subgid files assign to host users. Pods must not use
-// these IDs, because the owner of a range could signal the pod's processes and read its files. Ranges of the "kubelet"
-// user are omitted, since by upstream convention they are meant for pods.
-func subordinateRanges(files []string) ([]idRange, error) {
-	var ranges []idRange
-	for _, file := range files {
-		entries, err := user.ParseSubIDFile(file)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return nil, fmt.Errorf("read subordinate IDs: %w", err)
-		}
-		for _, e := range entries {
-			if e.Name == "kubelet" || e.Count <= 0 || e.SubID < 0 || e.SubID >= 1<<32 {
-				continue
-			}
-			first, last := e.SubID/IDBlock, (e.SubID+min(e.Count, 1<<32)-1)/IDBlock
-			ranges = append(ranges, idRange{uint32(first), uint32(last - first + 1)})
-		}
-	}
-	return ranges, nil
 }
 
 func (u *Userns) release(uid types.UID) {

@@ -14,7 +14,7 @@ func openUserns(t *testing.T, dir string, idsPerPod int64) *Userns {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u.subordinate = nil // independent of this host's users
+	u.subordinate, u.passwd = nil, os.DevNull // independent of this host's users
 	return u
 }
 
