@@ -14,8 +14,9 @@
  * shared PID namespace a container can access it through /proc/1. A container of the
  * same user can even trace it, so it then also denies itself nearly all system calls.
  *
- * With arguments the program is the keeper's parent instead (reaper.c), or becomes a
- * container (launch.c). It is one program so that there are fewer files to install.
+ * With arguments the program is the keeper's parent instead (reaper.c), becomes a
+ * container (launch.c), or sets a sysctl. It is one program so that there are fewer
+ * files to install.
  */
 
 #include "sys.h"
@@ -101,6 +102,28 @@ static long receive(void *message, long size)
 	return n == size ? 0 : -EPIPE;
 }
 
+/*
+ * "pause sysctl PATH" joins the user namespace on descriptor 3 and copies its standard
+ * input to PATH. It exits with 0 or an errno. The kernel resolves /proc/sys/user in the
+ * caller's user namespace, which the multithreaded keeper cannot change.
+ */
+static long set_user_sysctl(const char *path)
+{
+	enum { USERNS_FD = 3, CLONE_NEWUSER = 0x10000000, AT_FDCWD = -100, O_WRONLY = 1 };
+	char value[64];
+	long length = sys(SYS_read, 0, (long)value, sizeof(value), 0, 0);
+	if (length < 0 || length == sizeof(value))
+		return EINVAL;
+	long r = sys(SYS_setns, USERNS_FD, CLONE_NEWUSER, 0, 0, 0);
+	if (r < 0)
+		return -r;
+	long fd = sys(SYS_openat, AT_FDCWD, (long)path, O_WRONLY, 0, 0);
+	if (fd < 0)
+		return -fd;
+	r = sys(SYS_write, fd, (long)value, length, 0, 0);
+	return r < 0 ? -r : 0;
+}
+
 __attribute__((noreturn, used)) void run(long *stack)
 {
 	/* The kernel passes argc, argv and envp on the stack. */
@@ -108,6 +131,8 @@ __attribute__((noreturn, used)) void run(long *stack)
 		char **argv = (char **)(stack + 1);
 		if (argv[1][0] == 'l')
 			launch();
+		if (argv[1][0] == 's')
+			sys(SYS_exit, set_user_sysctl(argv[2]), 0, 0, 0, 0);
 		reap(argv + 2, argv + stack[0] + 1);
 	}
 	sys(SYS_prctl, PR_SET_NAME, (long)"pause", 0, 0, 0);

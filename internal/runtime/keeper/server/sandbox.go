@@ -110,7 +110,11 @@ func (s *Server) configureSandbox(record sandboxRecord, r keeper.Sandbox) error 
 	if err := sandbox.PathsOf(s.cfg.Run, r.ID, record.Namespaces).Mount(pid, record.Namespaces, r.ShmSize, r.MountLabel); err != nil {
 		return err
 	}
-	return sandbox.Configure(pid, record.Namespaces, r.Hostname, r.Sysctls)
+	sysctls, err := s.pause.SetUserSysctls(pid, record.Namespaces, r.Sysctls)
+	if err != nil {
+		return err
+	}
+	return sandbox.Configure(pid, record.Namespaces, r.Hostname, sysctls)
 }
 
 // deleteSandbox removes the sandbox's mounts and cgroup, and then its record. After an error the record stays, so that
