@@ -35,6 +35,25 @@ func (t *Tree) LimitAll(capacity, reserved v1.ResourceList) error {
 	return errors.Join(errs...)
 }
 
+// LimitReserved applies reserved CPU, memory and PIDs to an existing cgroup of the host's daemons. CPU becomes a weight.
+// The cgroup keeps its settings for resources that are not reserved.
+func (t *Tree) LimitReserved(dir string, reserved v1.ResourceList) error {
+	if dir = filepath.Clean("/" + dir); dir == "/" {
+		return errors.New("a cgroup other than the root must be specified")
+	}
+	var errs []error
+	if cpu, set := reserved[v1.ResourceCPU]; set {
+		errs = append(errs, t.write("cpu", dir, cpuShares(t.v2, cpu.MilliValue()*1024/1000)))
+	}
+	if memory := reserved[v1.ResourceMemory]; !memory.IsZero() {
+		errs = append(errs, t.write("memory", dir, memoryLimit(t.v2, memory.Value())))
+	}
+	if pids := reserved["pid"]; !pids.IsZero() && (t.v2 || t.dirs["pids"] != "") {
+		errs = append(errs, t.write("pids", dir, pidLimit(pids.Value())))
+	}
+	return errors.Join(errs...)
+}
+
 // maxPIDs is the largest limit that the kernel accepts (PID_MAX_LIMIT).
 const maxPIDs = 4 << 20
 

@@ -5,6 +5,7 @@ package reclaim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 
 	v1 "k8s.io/api/core/v1"
@@ -52,7 +53,7 @@ type Loops struct {
 	Eviction *evict.Manager
 }
 
-// New applies the node's allocatable limits to the cgroup of all pods and creates the Loops.
+// New applies the node's allocatable limits to the cgroup of all pods and to the reserved cgroups, and creates the Loops.
 func New(c Config) (l Loops, err error) {
 	l.Images, err = imagegc.New(imagegc.Config{Images: c.Images, Runtime: c.Runtime, PruneCache: c.PruneCache, Dir: c.ImagesDir, Policy: c.Settings.Images, Report: c.Warn, Log: c.Log})
 	if err != nil {
@@ -64,6 +65,7 @@ func New(c Config) (l Loops, err error) {
 		return l, err
 	}
 	c.Registrar.WatchCapacity(c.enforceAllocatable)
+	c.enforceReserved()
 	l.Eviction, err = evict.New(c.eviction(l.Images))
 	return l, err
 }
@@ -78,6 +80,17 @@ func (c Config) enforceAllocatable(capacity v1.ResourceList) {
 	// Only warn on failure, because cgroup v1 rejects a memory limit below the current usage.
 	if err := c.Cgroups.LimitAll(capacity, reserved); err != nil {
 		c.Log.Warn("Pods are not limited to the node's allocatable resources", "err", err)
+	}
+}
+
+// enforceReserved limits the host's daemons to the resources that are reserved for them. The kubelet exits if that fails,
+// but here that would also stop the control plane.
+func (c Config) enforceReserved() {
+	for _, r := range c.Settings.ReservedCgroups {
+		if err := c.Cgroups.LimitReserved(r.Path, r.Limits); err != nil {
+			c.Log.Warn("A cgroup is not limited to its reserved resources", "field", r.Field, "cgroup", r.Path, "err", err)
+			c.Warn("FailedNodeAllocatableEnforcement", fmt.Sprintf("Failed to limit %s %q: %v", r.Field, r.Path, err))
+		}
 	}
 }
 

@@ -30,6 +30,10 @@ var supportedFields = []string{
 	"staticPodURL", "staticPodURLHeader", "systemCgroups", "systemReserved", "userNamespaces",
 }
 
+// fileOnlyFields are supported too, but not by Override. A kind configuration that sets them means the cgroups of a node's
+// container, and must not limit the host's services instead.
+var fileOnlyFields = []string{"kubeReservedCgroup", "systemReservedCgroup"}
+
 // Parse reads a configuration in YAML or JSON. It also returns the names of the fields that are set but unsupported.
 func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err error) {
 	raw, err := yaml.YAMLToJSONStrict(data)
@@ -53,7 +57,7 @@ func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err 
 		return nil, nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if name != "apiVersion" && name != "kind" && !slices.Contains(supportedFields, name) && !isEmpty(fields[name]) {
+		if name != "apiVersion" && name != "kind" && !slices.Contains(supportedFields, name) && !slices.Contains(fileOnlyFields, name) && !isEmpty(fields[name]) {
 			ignored = append(ignored, name)
 		}
 	}
@@ -67,6 +71,9 @@ func Override(c *kubelet.KubeletConfiguration, text string) error {
 		return errors.New("must be a map, such as {seccompDefault: false}")
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if slices.Contains(fileOnlyFields, name) {
+			return fmt.Errorf("the field %q limits a cgroup of the whole host: remove it, or set it in kubelet.yaml", name)
+		}
 		if !slices.Contains(supportedFields, name) {
 			return fmt.Errorf("the field %.60q is not supported: remove it, or use one that the manual's page \"Node settings\" lists", name)
 		}

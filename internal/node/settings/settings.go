@@ -3,7 +3,6 @@ package settings
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -61,6 +60,7 @@ type Settings struct {
 	ImagePolicy   imageaccess.Policy
 	// EnforceAllocatable caps the combined usage of all pods at the node's capacity minus the reserved resources.
 	EnforceAllocatable bool
+	ReservedCgroups    []ReservedCgroup
 	// Configuration is the source of these settings, with the defaults filled in.
 	Configuration *kubelet.KubeletConfiguration
 }
@@ -72,7 +72,7 @@ func New(c kubelet.KubeletConfiguration, separateImageFS bool) (*Settings, error
 	s := &Settings{Configuration: &c, Policy: podlife.DefaultPolicy()}
 	var errs field.ErrorList
 	for _, part := range []func(*kubelet.KubeletConfiguration) field.ErrorList{
-		s.static, s.network, s.images, s.logs, s.restarts, s.limits, s.shutdown, s.register,
+		s.static, s.network, s.images, s.logs, s.restarts, s.limits, s.shutdown, s.register, s.reserve,
 		func(c *kubelet.KubeletConfiguration) field.ErrorList { return s.eviction(c, separateImageFS) },
 	} {
 		errs = append(errs, part(&c)...)
@@ -259,33 +259,7 @@ func (s *Settings) register(c *kubelet.KubeletConfiguration) (errs field.ErrorLi
 	if c.MaxPods < 0 {
 		errs = append(errs, field.Invalid(field.NewPath("maxPods"), c.MaxPods, "must not be negative"))
 	}
-	errs = append(errs, checkTaints(c.RegisterWithTaints)...)
-	reserved := v1.ResourceList{}
-	for name, wanted := range map[string]map[string]string{"systemReserved": c.SystemReserved, "kubeReserved": c.KubeReserved} {
-		errs = append(errs, addReserved(field.NewPath(name), wanted, reserved)...)
-	}
-	s.Register.Reserve.Resources = reserved
-	s.EnforceAllocatable = c.EnforceNodeAllocatable == nil || slices.Contains(c.EnforceNodeAllocatable, "pods")
-	return errs
-}
-
-func addReserved(at *field.Path, wanted map[string]string, to v1.ResourceList) (errs field.ErrorList) {
-	allowed := []string{string(v1.ResourceCPU), string(v1.ResourceMemory), string(v1.ResourceEphemeralStorage), "pid"}
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		if !slices.Contains(allowed, name) {
-			errs = append(errs, field.NotSupported(at.Key(name), name, allowed))
-			continue
-		}
-		q, err := resource.ParseQuantity(wanted[name])
-		if err != nil || q.Sign() < 0 {
-			errs = append(errs, field.Invalid(at.Key(name), wanted[name], "must be a quantity, not negative"))
-			continue
-		}
-		sum := to[v1.ResourceName(name)]
-		sum.Add(q)
-		to[v1.ResourceName(name)] = sum
-	}
-	return errs
+	return append(errs, checkTaints(c.RegisterWithTaints)...)
 }
 
 func notNegative(name string, d metav1.Duration) field.ErrorList {

@@ -176,3 +176,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestOverridesCannotLimitTheHostsCgroups(t *testing.T) {
+	err := Override(&kubelet.KubeletConfiguration{}, "{systemReservedCgroup: /system.slice}")
+	if err == nil || !strings.Contains(err.Error(), "kubelet.yaml") {
+		t.Errorf("got %v", err)
+	}
+}
