@@ -24,7 +24,8 @@ var safeSysctls = []string{
 // namespaces lists the prefixes of namespaced sysctls with the namespace of each (sysctl(7),
 // namespaces(7)).
 var namespaces = []struct{ prefix, name string }{
-	{"kernel.shm", "ipc"}, {"kernel.msg", "ipc"}, {"kernel.sem", "ipc"}, {"fs.mqueue.", "ipc"}, {"net.", "net"}, {"user.", "user"},
+	{"kernel.shm", "IPC"}, {"kernel.msg", "IPC"}, {"kernel.sem", "IPC"}, {"fs.mqueue.", "IPC"}, {"net.", "Net"}, {"user.", "User"},
+	{"kernel.domainname", "UTS"},
 }
 
 func namespace(name string) string {
@@ -47,7 +48,7 @@ func New(unsafe []string) (Allowed, field.ErrorList) {
 		name := Normalize(strings.TrimSuffix(pattern, "*"))
 		if namespace(name) == "" {
 			errs = append(errs, field.Invalid(field.NewPath("allowedUnsafeSysctls").Index(i), pattern,
-				"is not a known namespaced sysctl; supported sysctls are kernel.shm*, kernel.msg*, kernel.sem, fs.mqueue.*, net.* and user.*"))
+				"is not a known namespaced sysctl; supported sysctls are kernel.shm*, kernel.msg*, kernel.sem, kernel.domainname, fs.mqueue.*, net.* and user.*"))
 			continue
 		}
 		if strings.HasSuffix(pattern, "*") {
@@ -64,7 +65,7 @@ func (a Allowed) RejectionReason(pod *v1.Pod) string {
 		return ""
 	}
 	hosts := map[string]bool{
-		"net": pod.Spec.HostNetwork, "ipc": pod.Spec.HostIPC, "user": pod.Spec.HostUsers == nil || *pod.Spec.HostUsers,
+		"Net": pod.Spec.HostNetwork, "IPC": pod.Spec.HostIPC, "User": pod.Spec.HostUsers == nil || *pod.Spec.HostUsers,
 	}
 	for _, s := range pod.Spec.SecurityContext.Sysctls {
 		name := Normalize(s.Name)

@@ -21,8 +21,8 @@ func TestRejectionReason(t *testing.T) {
 		"allowed by its name":     {sysctl: "net.core.somaxconn"},
 		"allowed by a pattern":    {sysctl: "kernel.msgmax"},
 		"not allowed":             {sysctl: "kernel.shmmax", want: `forbidden sysctl: "kernel.shmmax" not allowlisted`},
-		"safe but the host's own": {sysctl: "net.ipv4.tcp_syncookies", spec: v1.PodSpec{HostNetwork: true}, want: `forbidden sysctl: "net.ipv4.tcp_syncookies" not allowed with host net enabled`},
-		"the host's IPC":          {sysctl: "kernel.shm_rmid_forced", spec: v1.PodSpec{HostIPC: true}, want: `forbidden sysctl: "kernel.shm_rmid_forced" not allowed with host ipc enabled`},
+		"safe but the host's own": {sysctl: "net.ipv4.tcp_syncookies", spec: v1.PodSpec{HostNetwork: true}, want: `forbidden sysctl: "net.ipv4.tcp_syncookies" not allowed with host Net enabled`},
+		"the host's IPC":          {sysctl: "kernel.shm_rmid_forced", spec: v1.PodSpec{HostIPC: true}, want: `forbidden sysctl: "kernel.shm_rmid_forced" not allowed with host IPC enabled`},
 	} {
 		tc.spec.SecurityContext = &v1.PodSecurityContext{Sysctls: []v1.Sysctl{{Name: tc.sysctl, Value: "1"}}}
 		if got := allowed.RejectionReason(&v1.Pod{Spec: tc.spec}); got != tc.want {
@@ -35,7 +35,7 @@ func TestRejectionReason(t *testing.T) {
 }
 
 func TestOnlyNamespacedSysctlsCanBeAllowed(t *testing.T) {
-	if _, errs := New([]string{"vm.swappiness", "net.*"}); len(errs) != 1 || errs[0].Field != "allowedUnsafeSysctls[0]" {
+	if _, errs := New([]string{"vm.swappiness", "net.*", "kernel.domainname"}); len(errs) != 1 || errs[0].Field != "allowedUnsafeSysctls[0]" {
 		t.Errorf("got %v", errs)
 	}
 }
