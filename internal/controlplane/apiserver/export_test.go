@@ -1,6 +1,8 @@
 package apiserver
 
 import (
+	"testing"
+
 	"github.com/emicklei/go-restful/v3"
 	"k8s.io/client-go/tools/cache"
 
@@ -20,6 +22,8 @@ func (s *Server) Containers() (own *restful.Container, router restful.RouteSelec
 }
 
 // NewRepairer returns a repairer like the server's, which the test runs itself.
-func (s *Server) NewRepairer() *alloc.Repairer {
-	return &alloc.Repairer{Services: s.repairer.Services, Store: s.repairer.Store}
+func (s *Server) NewRepairer(t *testing.T) *alloc.Repairer {
+	r := &alloc.Repairer{Services: s.repairer.Services, Store: s.repairer.Store}
+	t.Cleanup(s.recordRepairs(t.Context(), r))
+	return r
 }

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clientscheme "k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/events"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/alloc"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
@@ -91,6 +93,8 @@ const (
 
 // maintainAllocations periodically repairs cluster IP and node port allocations until ctx is canceled.
 func (s *Server) maintainAllocations(ctx context.Context) {
+	stop := s.recordRepairs(ctx, s.repairer)
+	defer stop()
 	for delay := firstRepairDelay; ; delay = repairInterval {
 		select {
 		case <-ctx.Done():
@@ -101,6 +105,15 @@ func (s *Server) maintainAllocations(ctx context.Context) {
 			s.log.Warn("Cluster IP and node port allocations could not be repaired", "err", err)
 		}
 	}
+}
+
+// recordRepairs gives r its event recorders, which work until ctx is canceled. The caller must then call stop.
+func (s *Server) recordRepairs(ctx context.Context, r *alloc.Repairer) (stop func()) {
+	broadcaster := events.NewBroadcaster(&events.EventSinkImpl{Interface: s.client.EventsV1()})
+	_ = broadcaster.StartRecordingToSinkWithContext(ctx) // fails only after Shutdown
+	r.AddressEvents = broadcaster.NewRecorder(clientscheme.Scheme, "ipallocator-repair-controller")
+	r.PortEvents = broadcaster.NewRecorder(clientscheme.Scheme, "portallocator-repair-controller")
+	return broadcaster.Shutdown
 }
 
 // addressObjects records allocated cluster addresses as IPAddress objects.
@@ -127,4 +140,8 @@ func (a addressObjects) ListAddresses(ctx context.Context) ([]*networkingv1.IPAd
 
 func (a addressObjects) ListServices(ctx context.Context) ([]*corev1.Service, error) {
 	return objects.ListLatest[*corev1.Service](ctx, a.d.s.stores["services"], "")
+}
+
+func (a addressObjects) ListServiceCIDRs(ctx context.Context) ([]*networkingv1.ServiceCIDR, error) {
+	return objects.ListLatest[*networkingv1.ServiceCIDR](ctx, a.d.s.stores["servicecidrs.networking.k8s.io"], "")
 }

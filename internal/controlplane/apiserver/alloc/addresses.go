@@ -98,24 +98,31 @@ func (a *Addresses) rangesOfFamily(ctx context.Context, v4 bool) (out []netip.Pr
 }
 
 func (a *Addresses) create(ctx context.Context, ip netip.Addr, s *corev1.Service, dry bool) error {
-	family := corev1.IPv4Protocol
-	if ip.Is6() {
-		family = corev1.IPv6Protocol
-	}
 	o := &metav1.CreateOptions{}
 	if dry {
 		o.DryRun = []string{metav1.DryRunAll}
 	}
 	err := a.Objects.Create(ctx, &networkingv1.IPAddress{
 		ObjectMeta: metav1.ObjectMeta{Name: ip.String(), Labels: map[string]string{
-			networkingv1.LabelIPAddressFamily: string(family), networkingv1.LabelManagedBy: managedBy,
+			networkingv1.LabelIPAddressFamily: string(addressFamily(ip)), networkingv1.LabelManagedBy: managedBy,
 		}},
-		Spec: networkingv1.IPAddressSpec{ParentRef: &networkingv1.ParentReference{Resource: "services", Namespace: s.Namespace, Name: s.Name}},
+		Spec: networkingv1.IPAddressSpec{ParentRef: new(referenceTo(s))},
 	}, o)
 	if apierrors.IsAlreadyExists(err) {
 		return errAddressTaken
 	}
 	return err
+}
+
+func addressFamily(ip netip.Addr) corev1.IPFamily {
+	if ip.Is6() {
+		return corev1.IPv6Protocol
+	}
+	return corev1.IPv4Protocol
+}
+
+func referenceTo(s *corev1.Service) networkingv1.ParentReference {
+	return networkingv1.ParentReference{Resource: "services", Namespace: s.Namespace, Name: s.Name}
 }
 
 // Release frees addresses.

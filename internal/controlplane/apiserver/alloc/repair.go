@@ -9,12 +9,14 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/tools/events"
 )
 
 // RepairStore is the storage that Repairer needs. Lists must be consistent reads.
 type RepairStore interface {
 	ListServices(ctx context.Context) ([]*corev1.Service, error)
 	ListAddresses(ctx context.Context) ([]*networkingv1.IPAddress, error)
+	ListServiceCIDRs(ctx context.Context) ([]*networkingv1.ServiceCIDR, error)
 	// DeleteUnchanged deletes obj unless it has changed since it was listed.
 	DeleteUnchanged(ctx context.Context, obj *networkingv1.IPAddress) error
 }
@@ -24,6 +26,8 @@ type RepairStore interface {
 type Repairer struct {
 	Services *Services
 	Store    RepairStore
+	// The recorders for warnings about cluster IPs and node ports.
+	AddressEvents, PortEvents events.EventRecorder
 
 	// The allocations that no Service used in the previous pass.
 	unusedAddresses sets.Set[types.UID]
@@ -34,6 +38,7 @@ type Repairer struct {
 // no Service that uses it. The interval between calls must be longer than any request, so that an in-flight write is
 // not mistaken for a leak.
 func (r *Repairer) Repair(ctx context.Context) error {
+	registerMetrics()
 	return errors.Join(r.repairAddresses(ctx), r.repairPorts(ctx))
 }
 
@@ -57,16 +62,20 @@ func (r *Repairer) repairAddresses(ctx context.Context) error {
 		unused.Insert(a.UID)
 		if r.unusedAddresses.Has(a.UID) {
 			r.Services.Log.Info("Releasing a leaked cluster IP", "ip", a.Name)
+			r.reportLeak(a, services)
 			errs = append(errs, r.Store.DeleteUnchanged(ctx, a))
 		}
 	}
 	r.unusedAddresses = unused
-	for ip, s := range unmatched {
-		if err := r.Services.Addresses.create(ctx, netip.MustParseAddr(ip), s, false); !errors.Is(err, errAddressTaken) {
+	for text, s := range unmatched {
+		ip := netip.MustParseAddr(text)
+		if err := r.Services.Addresses.create(ctx, ip, s, false); err == nil {
+			r.warnAboutIP(s, ip, "ClusterIPNotAllocated", "Cluster IP [%s]: %s is not allocated; repairing")
+		} else if !errors.Is(err, errAddressTaken) {
 			errs = append(errs, err)
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, r.reportAddresses(ctx, services, addresses))...)
 }
 
 func byAddress(services []*corev1.Service) map[string]*corev1.Service {
@@ -80,34 +89,48 @@ func byAddress(services []*corev1.Service) map[string]*corev1.Service {
 }
 
 func (r *Repairer) repairPorts(ctx context.Context) error {
-	var unused map[int]string
+	// Only the last attempt is reported, because an earlier one may have raced with a request.
+	var (
+		services []*corev1.Service
+		unused   map[int]string
+		restored map[int]bool
+		leaked   []int
+	)
 	err := r.Services.Ports.update(ctx, false, func(used map[int]string) (changed bool, err error) {
 		// List the Services inside the compare-and-swap. If a port is released after the list, the swap fails and is
 		// retried with a fresh list.
-		services, err := r.Store.ListServices(ctx)
+		services, err = r.Store.ListServices(ctx)
 		if err != nil {
 			return false, err
 		}
 		owners := Owners(services)
-		unused = map[int]string{}
+		unused, restored, leaked = map[int]string{}, map[int]bool{}, nil
 		for port, owner := range used {
 			switch {
 			case owners[port] != "":
 			case r.unusedPorts[port] == owner:
-				r.Services.Log.Info("Releasing a leaked node port", "port", port)
+				leaked = append(leaked, port)
 				delete(used, port)
-				changed = true
 			default:
 				unused[port] = owner
 			}
 		}
 		for port, owner := range owners {
 			if used[port] == "" {
-				used[port], changed = uniqueOwner(owner), true
+				used[port], restored[port] = uniqueOwner(owner), true
 			}
 		}
-		return changed, nil
+		return len(leaked)+len(restored) > 0, nil
 	})
 	r.unusedPorts = unused
-	return err
+	if err != nil {
+		portRepairFailures.Inc()
+		return err
+	}
+	for _, port := range leaked {
+		r.Services.Log.Info("Releasing a leaked node port", "port", port)
+		portErrors.WithLabelValues("leak").Inc()
+	}
+	r.reportPorts(services, restored)
+	return nil
 }
