@@ -72,6 +72,8 @@ type controller struct {
 	// last is the most recent assignment. The search starts after it, so that the range of a deleted node is
 	// reused as late as possible.
 	last []netip.Prefix // one per IP family
+	// reported holds the number of used pod CIDRs that the metrics show for each cluster CIDR.
+	reported map[string]float64
 }
 
 // held records the pod CIDRs allocated to a node. The controller reconciles every node, and keeps one record for each.
@@ -99,6 +101,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		n.take(f.Reserved)
 	}
 	n.loop = reconcile.New("noderange", 1, n.reconcile)
+	registerMetrics()
+	n.loop.RunAlongside(resetMetricsAfter)
 	return n.loop, errors.Join(
 		n.loop.Watch(nodes.Informer(), nil),
 		n.loop.WatchChanges(Records(factory), func(_, _ any) []string { return []string{recordKey} }),
@@ -109,6 +113,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 // if this one needs addresses.
 func (n *controller) reconcile(ctx context.Context, name string) error {
 	if name == recordKey {
+		n.report()
 		n.wake()
 		return nil
 	}
@@ -119,8 +124,9 @@ func (n *controller) reconcile(ctx context.Context, name string) error {
 		}
 		n.held = make(map[string]held, len(all))
 		for _, node := range all {
-			n.hold(node.Name, heldBy(node))
+			n.replace(node.Name, heldBy(node))
 		}
+		n.report()
 	}
 	node, err := n.nodes.Get(name)
 	if apierrors.IsNotFound(err) {
@@ -168,8 +174,17 @@ func (n *controller) wake() {
 	n.full = false
 }
 
-// hold records a node's pod CIDRs as allocated, and frees the ones that it had before.
+// hold is like replace, and also updates the metrics, which takes time in proportion to the number of nodes.
 func (n *controller) hold(name string, h held) {
+	changed := !slices.Equal(n.held[name].shares, h.shares)
+	n.replace(name, h)
+	if changed {
+		n.report()
+	}
+}
+
+// replace records a node's pod CIDRs as allocated, and frees the ones that it had before.
+func (n *controller) replace(name string, h held) {
 	for _, share := range n.held[name].shares {
 		at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)
 		n.taken = slices.Delete(n.taken, at, at+1)
