@@ -76,3 +76,50 @@ func TestAVolumeIsMeasuredUntilItIsDetached(t *testing.T) {
 	forced()
 	c.eventually("the series is gone", func() bool { return c.metrics()[inUse] == 0 })
 }
+
+func TestPublishersAndNodeUpdatesAreMeasured(t *testing.T) {
+	c := start(t)
+	for _, series := range []string{
+		`root_ca_cert_publisher_sync_total{code="200"}`, `root_ca_cert_publisher_sync_duration_seconds_count{code="200"}`,
+		`clustertrustbundle_publisher_sync_total{code="200"}`, `clustertrustbundle_publisher_sync_duration_seconds_count{code="200"}`,
+		"node_collector_update_node_health_duration_seconds_count",
+	} {
+		c.eventually(series, func() bool { return c.metrics()[series] > 0 })
+	}
+}
+
+func TestAScaleDownIsMeasured(t *testing.T) {
+	c := start(t)
+	grown := c.metricsGrow(map[string]float64{"replicaset_controller_sorting_deletion_age_ratio_sum": 1})
+	c.kubectl("create", "deployment", "web", "--image=i", "--replicas=2")
+	c.eventually("ready pods", func() bool {
+		c.node()
+		d, err := c.Client.AppsV1().Deployments(ns).Get(t.Context(), "web", metav1.GetOptions{})
+		return err == nil && d.Status.ReadyReplicas == 2
+	})
+	c.kubectl("scale", "deployment", "web", "--replicas=1")
+	grown()
+}
+
+func TestMirroredEndpointsAreMeasuredUntilTheyAreDeleted(t *testing.T) {
+	const prefix = "endpoint_slice_mirroring_controller_"
+	c, db := start(t), metav1.ObjectMeta{Name: "db"}
+	desires := func(endpoints, slices float64) {
+		c.eventually("the desired numbers", func() bool {
+			m := c.metrics()
+			return m[prefix+"endpoints_desired"] == endpoints && m[prefix+"desired_endpoint_slices"] == slices
+		})
+	}
+	grown := c.metricsGrow(map[string]float64{
+		prefix + "endpoints_added_per_sync_sum": 3, prefix + "endpoints_updated_per_sync_sum": 1, prefix + "endpoints_removed_per_sync_sum": 2, prefix + "endpoints_sync_duration_count": 2,
+	})
+	c.must(c.Client.CoreV1().Services(ns).Create(t.Context(), &v1.Service{ObjectMeta: db, Spec: v1.ServiceSpec{ClusterIP: v1.ClusterIPNone}}, metav1.CreateOptions{}))
+	endpoints, addresses := c.Client.CoreV1().Endpoints(ns), []v1.EndpointAddress{{IP: "192.0.2.1"}, {IP: "192.0.2.2"}, {IP: "2001:db8::1"}}
+	c.must(endpoints.Create(t.Context(), &v1.Endpoints{ObjectMeta: db, Subsets: []v1.EndpointSubset{{Addresses: addresses}}}, metav1.CreateOptions{}))
+	desires(3, 2)
+	c.must(endpoints.Update(t.Context(), &v1.Endpoints{ObjectMeta: db, Subsets: []v1.EndpointSubset{{NotReadyAddresses: addresses[:1]}}}, metav1.UpdateOptions{}))
+	desires(1, 1)
+	grown()
+	c.must(nil, endpoints.Delete(t.Context(), db.Name, metav1.DeleteOptions{}))
+	desires(0, 0)
+}

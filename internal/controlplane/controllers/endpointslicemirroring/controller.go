@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -32,6 +33,7 @@ type controller struct {
 	endpoints corelisters.EndpointsLister
 	slicesOf  func(namespace, service string) []*discoveryv1.EndpointSlice
 	created   *reconcile.RecentWrites[*discoveryv1.EndpointSlice] // by queue key
+	demand    demand
 }
 
 // New returns a controller that watches Services, Endpoints and EndpointSlices.
@@ -43,6 +45,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	}
 	c := &controller{recorder: recorder, client: client, services: informer.Services(factory).Lister(), endpoints: informer.Endpoints(factory).Lister(), slicesOf: slicesOf}
 	c.created = reconcile.NewRecentWrites[*discoveryv1.EndpointSlice](sliceInformer.GetIndexer().LastStoreSyncResourceVersion, nil)
+	c.demand.byKey = map[string]counts{}
 	loop := reconcile.New("endpoint_slice_mirroring", 1, c.reconcile)
 	serveMetrics(loop, sliceInformer.GetStore())
 	return loop, errors.Join(
@@ -58,6 +61,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 }
 
 func (c *controller) reconcile(ctx context.Context, key string) error {
+	began := time.Now()
+	defer func() { syncDuration.Observe(time.Since(began).Seconds()) }()
 	namespace, service, err := cache.SplitMetaNamespaceKey(key)
 	if err != nil {
 		return err
@@ -71,6 +76,10 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 		return err
 	}
 	have = slices.DeleteFunc(have, func(s *discoveryv1.EndpointSlice) bool { return s.Labels[discoveryv1.LabelManagedBy] != managedBy })
+	c.demand.set(key, want)
+	if want != nil {
+		recordEndpointChanges(want, have)
+	}
 	if err := c.act(ctx, key, namespace, plan(want, have)); err != nil {
 		return fmt.Errorf("mirror endpoints %s: %w", key, err)
 	}

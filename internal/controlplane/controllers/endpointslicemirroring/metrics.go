@@ -1,12 +1,14 @@
 package endpointslicemirroring
 
 import (
+	"context"
 	"sync"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/component-base/metrics"
 	"k8s.io/component-base/metrics/legacyregistry"
+	"k8s.io/endpointslice/util"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/census"
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
@@ -18,15 +20,32 @@ const subsystem = "endpoint_slice_mirroring_controller"
 var (
 	sliceCount       = census.NewGauge(subsystem+"_num_endpoint_slices", "Number of mirrored EndpointSlices.")
 	changes          = metrics.NewCounterVec(&metrics.CounterOpts{Subsystem: subsystem, Name: "changes", Help: "Writes of EndpointSlices."}, []string{"operation"})
-	skippedAddresses = metrics.NewHistogram(&metrics.HistogramOpts{
-		Subsystem: subsystem, Name: "addresses_skipped_per_sync", Help: "Addresses beyond a subset's limit in a reconciliation.", Buckets: metrics.ExponentialBuckets(2, 2, 15),
+	skippedAddresses = perSync("addresses_skipped", "Addresses beyond a subset's limit in a reconciliation.")
+	addedEndpoints   = perSync("endpoints_added", "Endpoints that a reconciliation adds.")
+	updatedEndpoints = perSync("endpoints_updated", "Endpoints that a reconciliation changes.")
+	removedEndpoints = perSync("endpoints_removed", "Endpoints that a reconciliation removes.")
+	desiredEndpoints = metrics.NewGaugeVec(&metrics.GaugeOpts{Subsystem: subsystem, Name: "endpoints_desired", Help: "Endpoints to mirror."}, nil)
+	desiredSlices    = metrics.NewGaugeVec(&metrics.GaugeOpts{Subsystem: subsystem, Name: "desired_endpoint_slices", Help: "EndpointSlices that the endpoints need."}, nil)
+	syncDuration     = metrics.NewHistogram(&metrics.HistogramOpts{
+		Subsystem: subsystem, Name: "endpoints_sync_duration", Help: "Duration of a reconciliation in seconds.", Buckets: metrics.ExponentialBuckets(0.001, 2, 15),
 	})
 
-	registerMetrics = sync.OnceFunc(func() { legacyregistry.MustRegister(changes, skippedAddresses) })
+	registerMetrics = sync.OnceFunc(func() {
+		legacyregistry.MustRegister(changes, skippedAddresses, addedEndpoints, updatedEndpoints, removedEndpoints, desiredEndpoints, desiredSlices, syncDuration)
+	})
 )
+
+func perSync(name, help string) *metrics.Histogram {
+	return metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: name + "_per_sync", Help: help, Buckets: metrics.ExponentialBuckets(2, 2, 15)})
+}
 
 func serveMetrics(loop *reconcile.Loop, all cache.Store) {
 	registerMetrics()
+	loop.RunAlongside(func(term context.Context) {
+		<-term.Done()
+		desiredEndpoints.Reset()
+		desiredSlices.Reset()
+	})
 	loop.RunAlongside(sliceCount.Serve(func(add census.Add) {
 		for _, o := range all.List() {
 			if o.(*discoveryv1.EndpointSlice).Labels[discoveryv1.LabelManagedBy] == managedBy {
@@ -40,4 +59,62 @@ func recordChange(operation string, err error) {
 	if err == nil {
 		changes.WithLabelValues(operation).Inc()
 	}
+}
+
+// demand sums up the endpoints and slices that all mirrored Endpoints need.
+type demand struct {
+	byKey map[string]counts
+	total counts
+}
+
+type counts struct{ endpoints, slices int }
+
+// set replaces the contribution of one Endpoints object, and updates the gauges.
+func (d *demand) set(key string, want map[string]*discoveryv1.EndpointSlice) {
+	old, now := d.byKey[key], counts{slices: len(want)}
+	for _, s := range want {
+		now.endpoints += len(s.Endpoints)
+	}
+	if d.byKey[key] = now; len(want) == 0 {
+		delete(d.byKey, key)
+	}
+	d.total.endpoints += now.endpoints - old.endpoints
+	d.total.slices += now.slices - old.slices
+	desiredEndpoints.WithLabelValues().Set(float64(d.total.endpoints))
+	desiredSlices.WithLabelValues().Set(float64(d.total.slices))
+}
+
+// recordEndpointChanges compares each wanted slice with the existing one of the same ports and IP family. As upstream,
+// it does not count the endpoints of ports that are no longer wanted.
+func recordEndpointChanges(want map[string]*discoveryv1.EndpointSlice, have []*discoveryv1.EndpointSlice) {
+	existing := map[string]util.EndpointSet{} // by ports; the addresses distinguish the families
+	for _, s := range want {
+		existing[portsKey(s.Ports)] = util.EndpointSet{}
+	}
+	for _, s := range have {
+		if set := existing[portsKey(s.Ports)]; set != nil {
+			for i := range s.Endpoints {
+				set.Insert(&s.Endpoints[i])
+			}
+		}
+	}
+	var added, updated, removed int
+	for _, s := range want {
+		set := existing[portsKey(s.Ports)]
+		for i := range s.Endpoints {
+			e := &s.Endpoints[i]
+			if old := set.Get(e); old == nil {
+				added++
+			} else if !util.EndpointsEqualBeyondHash(old, e) {
+				updated++
+			}
+			set.Delete(e)
+		}
+	}
+	for _, set := range existing {
+		removed += set.Len()
+	}
+	addedEndpoints.Observe(float64(added))
+	updatedEndpoints.Observe(float64(updated))
+	removedEndpoints.Observe(float64(removed))
 }

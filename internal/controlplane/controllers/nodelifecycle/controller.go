@@ -70,6 +70,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 }
 
 func (c *controller) reconcile(ctx context.Context, node *v1.Node) error {
+	began := c.clock.Now()
+	defer func() { updateDuration.Observe(c.clock.Since(began).Seconds()) }()
 	left, err := c.graceLeft(ctx, node)
 	if err != nil {
 		return err

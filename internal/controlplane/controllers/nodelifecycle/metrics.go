@@ -16,8 +16,11 @@ var (
 	evictions      = metrics.NewCounterVec(&metrics.CounterOpts{
 		Subsystem: "node_collector", Name: "evictions_total", Help: "Number of failed nodes that got a NoExecute taint.", StabilityLevel: metrics.STABLE,
 	}, []string{"zone"})
+	updateDuration = metrics.NewHistogram(&metrics.HistogramOpts{
+		Subsystem: "node_collector", Name: "update_node_health_duration_seconds", Help: "Duration of a node's reconciliation.", Buckets: metrics.ExponentialBuckets(0.001, 4, 8),
+	})
 
-	registerMetrics = sync.OnceFunc(func() { legacyregistry.MustRegister(zoneSize, zoneHealth, unhealthyNodes, evictions) })
+	registerMetrics = sync.OnceFunc(func() { legacyregistry.MustRegister(zoneSize, zoneHealth, unhealthyNodes, evictions, updateDuration) })
 )
 
 func zoneGauge(name, help string) *metrics.GaugeVec {

@@ -42,6 +42,7 @@ type controller struct {
 // New returns a controller for ReplicaSets or ReplicationControllers, given the informers for that kind and for pods.
 func New(name string, api API, control *podcontrol.Control, sets, pods cache.SharedIndexInformer, clock clock.PassiveClock) (*reconcile.Loop, error) {
 	c := &controller{api: api, control: control, clock: clock}
+	registerMetrics()
 	c.loop = reconcile.New(name, 4, reconcile.ForEach(api.Get, c.reconcile))
 	if err := c.loop.WatchOwners(sets, control.Forget, api.Forget); err != nil {
 		return nil, err
@@ -92,6 +93,9 @@ func (c *controller) manageReplicas(ctx context.Context, s Set, all, active []*v
 			return c.control.Create(ctx, s.Object, podcontrol.NewPod(s.Template, s.Object, c.control.Kind))
 		})
 		return err
+	}
+	for _, ratio := range ageRatios(active, step.remove, c.clock.Now()) {
+		deletionAgeRatio.Observe(ratio)
 	}
 	return podcontrol.InParallel(step.remove, func(p *v1.Pod) error { return c.control.Delete(ctx, s.Object, p) })
 }

@@ -43,7 +43,7 @@ func (Static) Changed() <-chan struct{} { return nil }
 func New(client kubernetes.Interface, factory informer.Factory, ca Source) (*reconcile.Loop, error) {
 	namespaces := informer.Namespaces(factory).Lister()
 	configMaps, cached := client.CoreV1().ConfigMaps, informer.ConfigMaps(factory).Lister()
-	loop := reconcile.New("root_ca_cert_publisher", 1, func(ctx context.Context, key string) error {
+	loop := reconcile.New("root_ca_cert_publisher", 1, configMapSyncs.measure(func(ctx context.Context, key string) error {
 		ns, err := namespaces.Get(key)
 		if apierrors.IsNotFound(err) || err == nil && ns.Status.Phase == v1.NamespaceTerminating {
 			return nil
@@ -72,7 +72,7 @@ func New(client kubernetes.Interface, factory informer.Factory, ca Source) (*rec
 		metav1.SetMetaDataAnnotation(&have.ObjectMeta, descriptionKey, description)
 		_, err = configMaps(key).Update(ctx, have, metav1.UpdateOptions{})
 		return err
-	})
+	}))
 	requeueOnChange(loop, ca, informer.Namespaces(factory).Informer().GetStore().ListKeys)
 	if err := loop.Watch(informer.Namespaces(factory).Informer(), nil); err != nil {
 		return nil, err

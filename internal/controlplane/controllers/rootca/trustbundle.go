@@ -21,7 +21,7 @@ const servingSigner = "kubernetes.io/kube-apiserver-serving"
 // NewTrustBundle returns a controller that keeps the bundle of ca as the only ClusterTrustBundle of the API server's signer.
 func NewTrustBundle(client kubernetes.Interface, factory informer.Factory, ca Source) (*reconcile.Loop, error) {
 	bundles := factory.Informer(certificatesv1.SchemeGroupVersion.WithResource("clustertrustbundles"))
-	loop := reconcile.New("clustertrustbundle", 1, func(ctx context.Context, _ string) error {
+	loop := reconcile.New("clustertrustbundle", 1, trustBundleSyncs.measure(func(ctx context.Context, _ string) error {
 		existing := map[string]*certificatesv1.ClusterTrustBundle{}
 		for _, o := range bundles.GetStore().List() {
 			if b := o.(*certificatesv1.ClusterTrustBundle); b.Spec.SignerName == servingSigner {
@@ -29,7 +29,7 @@ func NewTrustBundle(client kubernetes.Interface, factory informer.Factory, ca So
 			}
 		}
 		return publish(ctx, client, ca.Bundle(), existing)
-	})
+	}))
 	loop.Add(servingSigner)
 	requeueOnChange(loop, ca, func() []string { return []string{servingSigner} })
 	return loop, loop.Watch(bundles, func(any) []string { return []string{servingSigner} })
