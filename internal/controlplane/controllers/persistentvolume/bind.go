@@ -33,6 +33,11 @@ type outcome struct {
 	next []string
 	// recycle is set for a released volume whose data is to be removed.
 	recycle bool
+
+	// These fields affect only the metrics.
+	provisioner string // the provisioner that the claim waits for
+	defaulted   bool   // the claim gets the default class
+	deleting    bool   // the volume waits for its deletion
 }
 
 func (o *outcome) addEvent(kind, reason, message string) {

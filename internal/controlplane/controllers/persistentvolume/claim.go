@@ -116,7 +116,7 @@ func planUnbound(view claimView) (outcome, error) {
 		return bind(volume, claim)
 	}
 	if view.defaultClass != "" && !storagehelpers.PersistentVolumeClaimHasClass(claim) {
-		o := outcome{claim: claim.DeepCopy()}
+		o := outcome{claim: claim.DeepCopy(), defaulted: true}
 		o.claim.Spec.StorageClassName = &view.defaultClass
 		return o, nil
 	}
@@ -182,6 +182,7 @@ func provision(view claimView) outcome {
 		o.addEvent(v1.EventTypeWarning, "ProvisioningFailed", "no volume plugin matched name: "+view.class.Provisioner)
 		return o
 	}
+	o.provisioner = view.class.Provisioner
 	if o.claim.Annotations == nil {
 		o.claim.Annotations = map[string]string{}
 	}

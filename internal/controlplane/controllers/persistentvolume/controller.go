@@ -29,8 +29,11 @@ import (
 // Component names the source of the controller's events.
 const Component = "persistentvolume-controller"
 
-// volumePrefix marks the queue keys of volumes. All other keys identify claims.
-const volumePrefix = "volume|"
+// These prefixes mark the queue keys of volumes and provisioners. All other keys identify claims.
+const (
+	volumePrefix      = "volume|"
+	provisionerPrefix = "provisioner|"
+)
 
 // retryDelay is the requeue delay for a pending claim. Each retry re-records the event that explains why the claim is
 // pending, so that the event does not expire.
@@ -52,6 +55,8 @@ type controller struct {
 	// These overlay the controller's own latest writes on the informer caches.
 	latestClaims  reconcile.LastWritten[*v1.PersistentVolumeClaim]
 	latestVolumes reconcile.LastWritten[*v1.PersistentVolume]
+
+	operations map[string]operation // by queue key
 }
 
 // New returns a controller that watches claims, volumes, storage classes and the pods that wait for claims. It runs a
@@ -59,7 +64,7 @@ type controller struct {
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
 	c := &controller{
 		client: client, recorder: recorder, claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(),
-		classes: informer.StorageClasses(factory).Lister(), pods: informer.Pods(factory).Informer().GetIndexer(),
+		classes: informer.StorageClasses(factory).Lister(), pods: informer.Pods(factory).Informer().GetIndexer(), operations: map[string]operation{},
 	}
 	if err := errors.Join(podclaims.Index(informer.Pods(factory).Informer()), c.index.register(informer.PersistentVolumeClaims(factory).Informer(), informer.PersistentVolumes(factory).Informer())); err != nil {
 		return nil, err
@@ -81,6 +86,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		loop.Watch(informer.PersistentVolumeClaims(factory).Informer(), c.claimChanged),
 		loop.Watch(informer.PersistentVolumes(factory).Informer(), c.volumeChanged),
 		loop.Watch(informer.StorageClasses(factory).Informer(), c.classChanged),
+		loop.WatchChanges(informer.StorageClasses(factory).Informer(), provisionerChanged),
 		loop.WatchChanges(informer.Pods(factory).Informer(), c.podChanged),
 		loop.WatchChanges(informer.PersistentVolumeClaims(factory).Informer(), c.forgetDeleted),
 		loop.WatchChanges(informer.PersistentVolumes(factory).Informer(), c.forgetDeleted),
@@ -146,6 +152,10 @@ func (c *controller) reconcile(ctx context.Context, key string) (next []string, 
 		next, err = c.reconcileVolume(ctx, name)
 		return next, false, err
 	}
+	if name, is := strings.CutPrefix(key, provisionerPrefix); is {
+		c.pruneSeries(name)
+		return nil, false, nil
+	}
 	pending, err = c.reconcileClaim(ctx, key)
 	return nil, pending, err
 }
@@ -157,6 +167,7 @@ func (c *controller) reconcileClaim(ctx context.Context, key string) (pending bo
 	}
 	claim, err := c.claims.PersistentVolumeClaims(namespace).Get(name)
 	if apierrors.IsNotFound(err) {
+		delete(c.operations, key)
 		return false, nil
 	}
 	if err != nil {
@@ -175,12 +186,15 @@ func (c *controller) reconcileClaim(ctx context.Context, key string) (pending bo
 	if o.volume != nil {
 		volume = find(view.volumes, o.volume.Name)
 	}
-	return o.claim != nil && o.claim.Status.Phase == v1.ClaimPending, c.write(ctx, volume, claim, o)
+	err = c.write(ctx, volume, claim, o)
+	c.measureClaim(claim, o, err)
+	return o.claim != nil && o.claim.Status.Phase == v1.ClaimPending, err
 }
 
 func (c *controller) reconcileVolume(ctx context.Context, name string) (next []string, err error) {
 	volume, err := c.volumes.Get(name)
 	if apierrors.IsNotFound(err) {
+		c.finishOperation(volumePrefix + name)
 		return nil, c.recycler.stop(ctx, name)
 	}
 	if err != nil {
@@ -198,7 +212,10 @@ func (c *controller) reconcileVolume(ctx context.Context, name string) (next []s
 	if err := c.recycler.stop(ctx, name); err != nil { // for example, the reclaim policy has changed
 		return nil, err
 	}
-	return o.next, c.write(ctx, volume, claim, o)
+	if err = c.write(ctx, volume, claim, o); err == nil {
+		c.measureVolume(volume, o)
+	}
+	return o.next, err
 }
 
 // candidatesFor returns the volume in the claim's spec.volumeName, or all volumes if that field is empty.

@@ -2,6 +2,7 @@ package persistentvolume
 
 import (
 	v1 "k8s.io/api/core/v1"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/census"
@@ -10,6 +11,7 @@ import (
 
 // The metrics have kube-controller-manager's names and labels.
 var (
+	totalVolumes   = census.NewGauge("pv_collector_total_pv_count", "Number of PersistentVolumes", "plugin_name", "volume_mode")
 	boundVolumes   = census.NewGauge("pv_collector_bound_pv_count", "Number of bound PersistentVolumes", "storage_class")
 	unboundVolumes = census.NewGauge("pv_collector_unbound_pv_count", "Number of unbound PersistentVolumes", "storage_class")
 	boundClaims    = census.NewGauge("pv_collector_bound_pvc_count", "Number of bound PersistentVolumeClaims", "namespace", "storage_class", "volume_attributes_class")
@@ -17,16 +19,38 @@ var (
 )
 
 func (c *controller) serveMetrics(loop *reconcile.Loop) {
+	registerOperationMetrics()
+	loop.RunAlongside(resetOperationMetricsAfter)
+	loop.RunAlongside(totalVolumes.Serve(c.countByPlugin))
 	loop.RunAlongside(boundVolumes.Serve(c.countVolumes(true)))
 	loop.RunAlongside(unboundVolumes.Serve(c.countVolumes(false)))
 	loop.RunAlongside(boundClaims.Serve(c.countClaims(true)))
 	loop.RunAlongside(unboundClaims.Serve(c.countClaims(false)))
 }
 
+// Values of the label plugin_name. Upstream's controller loads only these plugins, so even a CSI volume has none.
+const (
+	hostPathPlugin = "kubernetes.io/host-path"
+	nfsPlugin      = "kubernetes.io/nfs"
+	noPlugin       = "N/A"
+)
+
+func (c *controller) countByPlugin(add census.Add) {
+	for _, o := range c.index.volumes.List() {
+		spec, plugin := &o.(*v1.PersistentVolume).Spec, noPlugin
+		if spec.HostPath != nil {
+			plugin = hostPathPlugin
+		} else if spec.NFS != nil {
+			plugin = nfsPlugin
+		}
+		add(plugin, string(ptr.Deref(spec.VolumeMode, v1.PersistentVolumeFilesystem)))
+	}
+}
+
 func (c *controller) countVolumes(bound bool) func(census.Add) {
 	return func(add census.Add) {
 		for _, o := range c.index.volumes.List() {
-			if v := o.(*v1.PersistentVolume); (v.Spec.ClaimRef != nil) == bound {
+			if v := o.(*v1.PersistentVolume); (v.Status.Phase == v1.VolumeBound) == bound {
 				add(v.Spec.StorageClassName)
 			}
 		}
@@ -36,8 +60,8 @@ func (c *controller) countVolumes(bound bool) func(census.Add) {
 func (c *controller) countClaims(bound bool) func(census.Add) {
 	return func(add census.Add) {
 		for _, o := range c.index.claims.List() {
-			if p := o.(*v1.PersistentVolumeClaim); (p.Spec.VolumeName != "") == bound {
-				add(p.Namespace, ptr.Deref(p.Spec.StorageClassName, ""), ptr.Deref(p.Spec.VolumeAttributesClassName, ""))
+			if p := o.(*v1.PersistentVolumeClaim); (p.Status.Phase == v1.ClaimBound) == bound {
+				add(p.Namespace, storagehelpers.GetPersistentVolumeClaimClass(p), ptr.Deref(p.Spec.VolumeAttributesClassName, ""))
 			}
 		}
 	}

@@ -74,6 +74,7 @@ func release(volume *v1.PersistentVolume) outcome {
 	switch v.Spec.PersistentVolumeReclaimPolicy {
 	case v1.PersistentVolumeReclaimRetain:
 	case v1.PersistentVolumeReclaimDelete:
+		o.deleting = true
 		if !isDeletedExternally(v) {
 			reason, message = "VolumeFailedDelete", whyNotDeleted(v)
 		}
