@@ -52,6 +52,8 @@ type controller struct {
 	recorder record.EventRecorder
 	loop     *reconcile.Loop
 	recycler recycler
+	// newRecyclers passes each created recycler pod to followRecyclers.
+	newRecyclers chan recyclerRun
 	// These overlay the controller's own latest writes on the informer caches.
 	latestClaims  reconcile.LastWritten[*v1.PersistentVolumeClaim]
 	latestVolumes reconcile.LastWritten[*v1.PersistentVolume]
@@ -81,6 +83,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		return err
 	})
 	c.loop, c.recycler = loop, recycler{pods: client.CoreV1().Pods(metav1.NamespaceDefault), started: map[string]recycling{}}
+	c.newRecyclers = make(chan recyclerRun)
+	loop.RunAlongside(c.followRecyclers)
 	c.serveMetrics(loop)
 	return loop, errors.Join(
 		loop.Watch(informer.PersistentVolumeClaims(factory).Informer(), c.claimChanged),

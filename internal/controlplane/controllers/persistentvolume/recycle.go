@@ -40,12 +40,19 @@ func (c *controller) recycle(ctx context.Context, volume *v1.PersistentVolume) e
 		return err
 	}
 	var o outcome
+	previous := c.recycler.started[volume.Name].pod
 	switch done, err := c.recycler.advance(ctx, volume, time.Now()); {
 	case done:
 		o = outcome{volume: unbind(volume), events: []event{{true, v1.EventTypeNormal, "VolumeRecycled", "Volume recycled"}}}
 	case err != nil && volume.Status.Phase != v1.VolumeFailed:
 		message := "Recycle failed: " + err.Error()
 		o = outcome{volume: inPhase(volume, v1.VolumeFailed, message), events: []event{{true, v1.EventTypeWarning, "VolumeFailedRecycle", message}}}
+	}
+	if pod := c.recycler.started[volume.Name].pod; pod != "" && pod != previous {
+		select {
+		case c.newRecyclers <- recyclerRun{volume, pod}:
+		case <-ctx.Done():
+		}
 	}
 	return c.write(ctx, volume, nil, o)
 }
