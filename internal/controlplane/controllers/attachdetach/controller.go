@@ -217,23 +217,31 @@ func (c *controller) volumeNamed(name string) *v1.PersistentVolume {
 // addWanted adds the pod's CSI volumes that require attachment to the wants map.
 func (c *controller) addWanted(wants map[string]wantedVolume, p *v1.Pod) {
 	for i := range p.Spec.Volumes {
-		source := &p.Spec.Volumes[i]
-		name := pods.ClaimName(p, source)
-		if name == "" {
-			continue
-		}
-		claim, err := c.claims.PersistentVolumeClaims(p.Namespace).Get(name)
-		if err != nil || claim.Status.Phase != v1.ClaimBound || source.Ephemeral != nil && !metav1.IsControlledBy(claim, p) {
-			continue
-		}
-		volume := c.volumeNamed(claim.Spec.VolumeName)
-		if volume == nil || volume.Spec.CSI == nil || volume.Spec.ClaimRef == nil || volume.Spec.ClaimRef.UID != claim.UID || !c.needsAttach(volume.Spec.CSI.Driver) {
+		volume := c.boundVolume(p, &p.Spec.Volumes[i])
+		if volume == nil || volume.Spec.CSI == nil || !c.needsAttach(volume.Spec.CSI.Driver) {
 			continue
 		}
 		w := wants[attachmentName(volume, p.Spec.NodeName)]
 		w.volume, w.pods = volume, append(w.pods, p)
 		wants[attachmentName(volume, p.Spec.NodeName)] = w
 	}
+}
+
+// boundVolume returns the PersistentVolume behind a pod's volume, or nil if that is not a bound claim.
+func (c *controller) boundVolume(p *v1.Pod, source *v1.Volume) *v1.PersistentVolume {
+	name := pods.ClaimName(p, source)
+	if name == "" {
+		return nil
+	}
+	claim, err := c.claims.PersistentVolumeClaims(p.Namespace).Get(name)
+	if err != nil || claim.Status.Phase != v1.ClaimBound || source.Ephemeral != nil && !metav1.IsControlledBy(claim, p) {
+		return nil
+	}
+	volume := c.volumeNamed(claim.Spec.VolumeName)
+	if volume == nil || volume.Spec.ClaimRef == nil || volume.Spec.ClaimRef.UID != claim.UID {
+		return nil
+	}
+	return volume
 }
 
 // needsAttach reports whether a CSI driver requires attachment. It defaults to true if no CSIDriver

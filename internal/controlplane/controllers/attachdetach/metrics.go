@@ -3,6 +3,7 @@ package attachdetach
 import (
 	"sync"
 
+	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-base/metrics"
@@ -14,7 +15,7 @@ import (
 // The metrics have kube-controller-manager's names and labels.
 var (
 	totalVolumes   = census.NewGauge("attachdetach_controller_total_volumes", "Attachments that pods need, and attachments that drivers have made.", "plugin_name", "state")
-	volumesInUse   = census.NewGauge("storage_count_attachable_volumes_in_use", "Volumes of a node's pods that need an attachment.", "node", "volume_plugin")
+	volumesInUse   = census.NewGauge("storage_count_attachable_volumes_in_use", "CSI, iSCSI and Fibre Channel volumes of a node's pods.", "node", "volume_plugin")
 	forcedDetaches = metrics.NewCounterVec(&metrics.CounterOpts{
 		Subsystem: "attach_detach_controller", Name: "attachdetach_controller_forced_detaches", Help: "Volumes that were detached without waiting for their unmount.",
 	}, []string{"reason"})
@@ -41,12 +42,39 @@ func (c *controller) countVolumes(add census.Add) {
 	}
 }
 
+// countUses counts the volumes of all scheduled pods. As upstream, that includes pods that have ended, and CSI drivers
+// that need no attachment.
 func (c *controller) countUses(add census.Add) {
-	c.eachWanted(func(w wantedVolume) {
-		for _, p := range w.pods {
-			add(p.Spec.NodeName, pluginPrefix+w.volume.Spec.CSI.Driver)
+	for _, o := range c.index.List() {
+		p := o.(*v1.Pod)
+		if p.Spec.NodeName == "" {
+			continue
 		}
-	})
+		for i := range p.Spec.Volumes {
+			if plugin := c.attachablePlugin(p, &p.Spec.Volumes[i]); plugin != "" {
+				add(p.Spec.NodeName, plugin)
+			}
+		}
+	}
+}
+
+// attachablePlugin returns the name of upstream's plugin for a pod's volume, or "" if that plugin never attaches volumes.
+func (c *controller) attachablePlugin(p *v1.Pod, source *v1.Volume) string {
+	var bound v1.PersistentVolumeSource
+	if volume := c.boundVolume(p, source); volume != nil {
+		bound = volume.Spec.PersistentVolumeSource
+	}
+	switch {
+	case source.CSI != nil:
+		return pluginPrefix + source.CSI.Driver
+	case bound.CSI != nil:
+		return pluginPrefix + bound.CSI.Driver
+	case source.ISCSI != nil || bound.ISCSI != nil:
+		return "kubernetes.io/iscsi"
+	case source.FC != nil || bound.FC != nil:
+		return "kubernetes.io/fc"
+	}
+	return ""
 }
 
 func (c *controller) eachWanted(visit func(wantedVolume)) {
