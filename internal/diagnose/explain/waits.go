@@ -22,7 +22,7 @@ func (a *Report) waits() (waits []control.Wait) {
 		}
 		for _, w := range e.Waits {
 			if s := a.status(w.Subject); w.Reason == "" && s.State.Waiting != nil {
-				w.Cause = causeOfStatus(s)
+				w.Cause = a.causeOfStatus(s)
 			}
 			waits = append(waits, w)
 		}
@@ -38,14 +38,14 @@ func (a *Report) waits() (waits []control.Wait) {
 	}
 	for _, s := range statuses(a.Pod) {
 		if s.State.Waiting != nil {
-			waits = append(waits, control.Wait{Cause: causeOfStatus(s), Subject: s.Name, For: "the container to start", Since: began(a.Pod)})
+			waits = append(waits, control.Wait{Cause: a.causeOfStatus(s), Subject: s.Name, For: "the container to start", Since: began(a.Pod)})
 		}
 	}
 	return waits
 }
 
 // causeOfStatus classifies a waiting container by its status.
-func causeOfStatus(s v1.ContainerStatus) podwait.Cause {
+func (a *Report) causeOfStatus(s v1.ContainerStatus) podwait.Cause {
 	w := s.State.Waiting
 	c := podwait.Cause{Reason: podwait.Step, Message: joinReason(w.Reason, w.Message)}
 	switch exit := lastExit(s); {
@@ -53,6 +53,9 @@ func causeOfStatus(s v1.ContainerStatus) podwait.Cause {
 		return podwait.Cause{Reason: podwait.Exited, ExitCode: exit.ExitCode}
 	case pullFailed(s):
 		c.Reason, c.Target = podwait.PullFailed, s.Image
+		if spec := container(a.Pod, s.Name); spec != nil && s.ContainerID != "" {
+			c.Target = spec.Image // the status has the previous run's image, under any of its names
+		}
 	case strings.HasSuffix(w.Reason, "Error"):
 		c.Reason = podwait.StartFailed
 	}

@@ -2,10 +2,8 @@ package observe
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/distribution/reference"
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -32,7 +30,7 @@ func instanceOf(s *runtimeapi.ContainerStatus, c *runtimeapi.Container) podlife.
 		ID: s.GetId(), Name: s.GetLabels()[container.LabelContainerName], SandboxID: c.GetPodSandboxId(),
 		Attempt: attempt(s), State: stateOf(s.GetState()),
 		CreatedAt: timeOf(s.GetCreatedAt()), StartedAt: timeOf(s.GetStartedAt()), FinishedAt: timeOf(s.GetFinishedAt()),
-		Hash: s.GetAnnotations()[container.AnnotationHash], Image: imageOf(s), ImageRef: s.GetImageRef(), LogPath: s.GetLogPath(),
+		Hash: s.GetAnnotations()[container.AnnotationHash], Image: s.GetImage().GetImage(), ImageRef: s.GetImageRef(), LogPath: s.GetLogPath(),
 		User: userOf(s.GetUser()),
 	}
 	if inst.Name == "" {
@@ -78,19 +76,6 @@ func attempt(s *runtimeapi.ContainerStatus) int {
 		return n
 	}
 	return int(s.GetMetadata().GetAttempt())
-}
-
-// imageOf returns the image's name. If the runtime only reports an ID, imageOf returns the spec's
-// name, fully qualified as containerd would report it (docker.io/library/busybox:latest).
-func imageOf(s *runtimeapi.ContainerStatus) string {
-	image, specified := s.GetImage().GetImage(), s.GetImage().GetUserSpecifiedImage()
-	if specified == "" || image != "" && !strings.HasPrefix(image, "sha256:") {
-		return image
-	}
-	if name, err := reference.ParseDockerRef(specified); err == nil {
-		return name.String()
-	}
-	return specified
 }
 
 func userOf(u *runtimeapi.ContainerUser) *v1.ContainerUser {

@@ -6,10 +6,11 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-func TestImageNamesAreReportedInFull(t *testing.T) {
-	for specified, want := range map[string]string{"busybox": "docker.io/library/busybox:latest", "registry.test/app:1": "registry.test/app:1"} {
-		if got := imageOf(&runtimeapi.ContainerStatus{Image: &runtimeapi.ImageSpec{Image: "sha256:1", UserSpecifiedImage: specified}}); got != want {
-			t.Errorf("%s is reported as %s, want %s", specified, got, want)
+func TestImageIsReportedAsTheRuntimeNamesIt(t *testing.T) {
+	for _, want := range []string{"docker.io/library/busybox:1", "sha256:1"} {
+		status := &runtimeapi.ContainerStatus{Image: &runtimeapi.ImageSpec{Image: want, UserSpecifiedImage: "busybox"}}
+		if got := instanceOf(status, nil).Image; got != want {
+			t.Errorf("%s is reported as %s", want, got)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func (c imageAdapter) Resolve(ctx context.Context, ref string) (cri.Image, error
 	if err != nil {
 		return cri.Image{}, err
 	}
-	return cri.Image{ID: img.ID, Ref: img.Ref(), Size: img.Size, Config: config}, nil
+	return cri.Image{ID: img.ID, Ref: img.Ref(), Tags: img.Tags, Size: img.Size, Config: config}, nil
 }
 
 func (c imageAdapter) Prepare(ctx context.Context, key, imageID string, opts cri.SnapshotOptions) ([]mount.Mount, error) {

@@ -112,7 +112,7 @@ func (m *containerCreation) create(ctx context.Context) (*container, error) {
 		return nil, err
 	}
 	record := containerRecord{
-		ID: m.id, SandboxID: m.sandbox.id, Config: m.config, ImageID: img.ID, ImageRef: img.Ref,
+		ID: m.id, SandboxID: m.sandbox.id, Config: m.config, ImageID: img.ID, ImageRef: img.Ref, ImageName: imageName(img, m.config),
 		StopSignal: img.Config.Config.StopSignal, LogPath: m.logPath(), Cgroup: in.CgroupPath,
 		Created: time.Now(), Process: oci.Process, Volumes: m.volumes,
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distribution/reference"
 	"google.golang.org/grpc"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -43,7 +44,7 @@ func (c *container) cri() *runtimeapi.ContainerStatus {
 	out := &runtimeapi.ContainerStatus{
 		Id: c.id, Metadata: r.Config.Metadata, State: c.state(),
 		CreatedAt: r.Created.UnixNano(), StartedAt: nanos(st.StartedAt), FinishedAt: nanos(st.FinishedAt),
-		Image: r.Config.Image, ImageRef: r.ImageRef, ImageId: r.ImageID,
+		Image: r.statusImage(), ImageRef: r.ImageRef, ImageId: r.ImageID,
 		Labels: r.Config.Labels, Annotations: r.Config.Annotations, Mounts: r.Config.Mounts, LogPath: r.LogPath,
 		Resources:  &runtimeapi.ContainerResources{Linux: r.Config.GetLinux().GetResources()},
 		User:       c.user(),
@@ -53,6 +54,29 @@ func (c *container) cri() *runtimeapi.ContainerStatus {
 		out.ExitCode, out.Reason, out.Message = exitStatus(*st)
 	}
 	return out
+}
+
+// imageName returns the name under which a container's image is reported. As in containerd, that is the image's first
+// tag, whichever name the pod uses. Without a tag it is the requested reference, which from a node agent is the ID.
+func imageName(img Image, config *runtimeapi.ContainerConfig) string {
+	if len(img.Tags) > 0 {
+		return img.Tags[0]
+	}
+	return config.GetImage().GetImage()
+}
+
+// statusImage returns the image for the container's status. A container of an earlier build keeps the name that it had
+// before the upgrade: the pod's, fully qualified.
+func (r *containerRecord) statusImage() *runtimeapi.ImageSpec {
+	name, specified := r.ImageName, r.Config.GetImage().GetUserSpecifiedImage()
+	if name == "" {
+		named, err := reference.ParseDockerRef(specified)
+		if err != nil {
+			return r.Config.Image
+		}
+		name = named.String()
+	}
+	return &runtimeapi.ImageSpec{Image: name, UserSpecifiedImage: specified}
 }
 
 // exitStatus returns the exit code, reason and message of an exited container.

@@ -68,6 +68,7 @@ type Images interface {
 type Image struct {
 	ID     string        // as in CRI Image.id, PullImageResponse.image_ref
 	Ref    string        // repository digest, such as docker.io/library/busybox@sha256:…, or the ID if the image has none
+	Tags   []string      // sorted, such as docker.io/library/busybox:1.37
 	Size   int64         // bytes
 	Config ocispec.Image // entrypoint, user, environment, volumes …
 }

@@ -59,6 +59,7 @@ func (n *memoryNetwork) Status(context.Context) error { return nil }
 
 // memoryImages has one image and mounts nothing.
 type memoryImages struct {
+	tags []string
 	mu   sync.Mutex
 	keys map[string]bool
 	fail error // of Prepare
@@ -70,7 +71,7 @@ func (m *memoryImages) Resolve(_ context.Context, ref string) (Image, error) {
 	if ref != testImage {
 		return Image{}, fmt.Errorf("image %q: %w", ref, errdefs.ErrNotFound)
 	}
-	return Image{ID: "sha256:1234", Ref: "docker.io/library/busybox@sha256:5678", Size: 1, Config: ocispec.Image{
+	return Image{ID: "sha256:1234", Ref: "docker.io/library/busybox@sha256:5678", Tags: m.tags, Size: 1, Config: ocispec.Image{
 		Config: ocispec.ImageConfig{Entrypoint: []string{"sh"}, StopSignal: "SIGTERM"},
 	}}, nil
 }

@@ -36,7 +36,7 @@ func (s storeImages) Resolve(ctx context.Context, ref string) (Image, error) {
 		return Image{}, err
 	}
 	config, err := s.Config(ctx, img.ID)
-	return Image{ID: img.ID, Ref: img.Ref(), Size: img.Size, Config: config}, err
+	return Image{ID: img.ID, Ref: img.Ref(), Tags: img.Tags, Size: img.Size, Config: config}, err
 }
 
 func (s storeImages) Prepare(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error) {

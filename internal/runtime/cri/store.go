@@ -40,6 +40,7 @@ type containerRecord struct {
 	Config        *runtimeapi.ContainerConfig
 	ImageID       string
 	ImageRef      string
+	ImageName     string // the image in the status; empty in the records of earlier builds
 	StopSignal    string // the image's stop signal
 	LogPath       string
 	Cgroup        string
