@@ -40,13 +40,13 @@ func terminateList(list, reported []v1.ContainerStatus) {
 }
 
 // mainsCouldStart reports whether initialization was complete, so that the main containers could
-// start.
+// start. As in the kubelet, an init container that succeeds while the pod is stopping does not complete it.
 func mainsCouldStart(in Input, s *v1.PodStatus) bool {
 	last := len(s.InitContainerStatuses) - 1
 	if last < 0 {
 		return true
 	}
-	for _, c := range s.ContainerStatuses {
+	for _, c := range slices.Concat(s.ContainerStatuses, in.Pod.Status.ContainerStatuses) {
 		if c.State.Waiting == nil || c.LastTerminationState.Terminated != nil {
 			return true
 		}
@@ -55,7 +55,7 @@ func mainsCouldStart(in Input, s *v1.PodStatus) bool {
 	if pods.IsSidecar(&in.Pod.Spec.InitContainers[last]) {
 		return c.State.Running != nil && c.Started != nil && *c.Started
 	}
-	return succeeded(c.State) || succeeded(c.LastTerminationState)
+	return succeeded(c.State) && in.Memory.InitializedSandbox != "" || succeeded(c.LastTerminationState)
 }
 
 func succeeded(s v1.ContainerState) bool { return s.Terminated != nil && s.Terminated.ExitCode == 0 }

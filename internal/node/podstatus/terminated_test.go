@@ -23,3 +23,28 @@ func TestLostContainerKeepsItsReportedTermination(t *testing.T) {
 		}
 	}
 }
+
+func TestMainContainersStayWaitingIfInitSucceedsWhileStopping(t *testing.T) {
+	ended := []v1.ContainerStatus{{Name: "main", State: v1.ContainerState{Terminated: &v1.ContainerStateTerminated{ExitCode: 137}}}}
+	for name, c := range map[string]struct {
+		initialized string
+		reported    []v1.ContainerStatus
+		waiting     bool
+	}{
+		"while stopping":                 {waiting: true},
+		"before stopping":                {initialized: "sandbox"},
+		"already reported as terminated": {reported: ended},
+	} {
+		s := Generate(Input{
+			Pod: &v1.Pod{
+				Spec:   v1.PodSpec{InitContainers: []v1.Container{{Name: "init"}}, Containers: []v1.Container{{Name: "main"}}},
+				Status: v1.PodStatus{ContainerStatuses: c.reported},
+			},
+			Observed: podlife.Observed{Instances: []podlife.Instance{{ID: "1", Name: "init", State: podlife.InstanceExited}}},
+			Memory:   podlife.Memory{InitializedSandbox: c.initialized, Terminal: &podlife.TerminalStatus{Phase: v1.PodFailed}},
+		})
+		if got := s.ContainerStatuses[0].State; (got.Waiting != nil) != c.waiting {
+			t.Errorf("%s: state %+v, want waiting: %t", name, got, c.waiting)
+		}
+	}
+}
