@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/packetfilter"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/node/shutdown"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/sys/beneath"
 )
@@ -51,6 +52,9 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	if err := detach(ctx); err != nil {
 		slog.Warn("The CNI plugins did not release the network of all pods", "err", err)
+	}
+	if err := shutdown.RestoreInhibitDelay(ctx, l.ID); err != nil {
+		slog.Warn("Failed to restore the systemd-logind inhibit delay", "err", err)
 	}
 	err = errors.Join(
 		nodes.Wait(),

@@ -129,6 +129,7 @@ const statusFlushTimeout = 5 * time.Second
 
 func (k *Kubelet) makeShutdown() (err error) {
 	k.Shutdown, err = shutdown.New(shutdown.Config{
+		ID:    k.cfg.Layout.ID,
 		Steps: k.cfg.Settings.Shutdown,
 		Pods:  func() []*v1.Pod { return k.Agent.Pods() },
 		Evict: func(pod *v1.Pod, grace time.Duration) {

@@ -19,6 +19,13 @@ const (
 	login1Manager = "org.freedesktop.login1.Manager"
 )
 
+// D-Bus names of systemd; see org.freedesktop.systemd1(5).
+const (
+	systemd1        = "org.freedesktop.systemd1"
+	systemd1Path    = "/org/freedesktop/systemd1"
+	systemd1Manager = "org.freedesktop.systemd1.Manager"
+)
+
 // reconnectInterval is the time between attempts to connect to the message bus.
 const reconnectInterval = 5 * time.Second
 
@@ -32,12 +39,14 @@ type Logind struct {
 	Shutdown func(context.Context) error
 	Resume   func()
 	Log      *slog.Logger
+
+	dropIn dropIn
 }
 
 // Run waits for shutdowns until ctx is canceled. If the host has no D-Bus, Run logs a notice and waits for ctx.
 func (l Logind) Run(ctx context.Context) error {
 	if l.Dial == nil {
-		l.Dial = func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) }
+		l.Dial = dialSystemBus
 	}
 	for {
 		err := l.watch(ctx)
@@ -70,12 +79,15 @@ func (l Logind) watch(ctx context.Context) error {
 	}
 	signals := make(chan *dbus.Signal, 4) // buffered, because the library drops signals that it cannot deliver
 	conn.Signal(signals)
-	l.checkDelay(manager)
 	lock, err := inhibit(ctx, manager)
 	if err != nil {
 		return err
 	}
 	defer func() { lock.Close() }()
+	if err := l.raiseDelay(ctx, conn); err != nil {
+		l.Log.Warn("Failed to raise the systemd-logind inhibit delay to the shutdown grace period: set InhibitDelayMaxSec in /etc/systemd/logind.conf.d/",
+			"needed", l.MaxDuration, "err", err)
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -123,15 +135,6 @@ func inhibit(ctx context.Context, manager dbus.BusObject) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "shutdown lock"), nil
 }
 
-// checkDelay logs a warning if logind's InhibitDelayMaxSec is shorter than MaxDuration.
-func (l Logind) checkDelay(manager dbus.BusObject) {
-	value, err := manager.GetProperty(login1Manager + ".InhibitDelayMaxUSec")
-	most, ok := value.Value().(uint64)
-	if err != nil || !ok {
-		return
-	}
-	if delay := time.Duration(most) * time.Microsecond; delay < l.MaxDuration {
-		l.Log.Warn("The systemd-logind inhibit delay is shorter than the shutdown grace period: set InhibitDelayMaxSec in /etc/systemd/logind.conf.d/",
-			"waits", delay, "needed", l.MaxDuration)
-	}
+func dialSystemBus(ctx context.Context) (*dbus.Conn, error) {
+	return dbus.ConnectSystemBus(dbus.WithContext(ctx))
 }

@@ -46,8 +46,9 @@ func bus(t *testing.T) func() *dbus.Conn {
 // logind responds as systemd-logind does. Each lock that it hands out is a pipe,
 // whose end it sees when the lock is let go.
 type logind struct {
-	conn  *dbus.Conn
-	locks chan *os.File
+	conn       *dbus.Conn
+	locks      chan *os.File
+	properties *prop.Properties
 }
 
 func (l *logind) Inhibit(what, who, _, mode string) (dbus.UnixFD, *dbus.Error) {
@@ -70,7 +71,8 @@ func startLogind(t *testing.T, conn *dbus.Conn) *logind {
 		t.Fatal(err)
 	}
 	properties := prop.Map{login1Manager: {"InhibitDelayMaxUSec": {Value: uint64(5_000_000)}}}
-	if _, err := prop.Export(conn, login1Path, properties); err != nil {
+	var err error
+	if l.properties, err = prop.Export(conn, login1Path, properties); err != nil {
 		t.Fatal(err)
 	}
 	if reply, err := conn.RequestName(login1, dbus.NameFlagDoNotQueue); err != nil || reply != dbus.RequestNameReplyPrimaryOwner {
@@ -97,6 +99,7 @@ func TestShutdownIsInhibitedUntilPodsTerminate(t *testing.T) {
 		Shutdown: func(context.Context) error { begun <- struct{}{}; <-ended; return nil },
 		Resume:   func() { close(resumed) },
 		Log:      slog.New(slog.NewTextHandler(&log, nil)),
+		dropIn:   dropIn{t.TempDir(), "a"},
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)

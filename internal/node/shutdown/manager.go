@@ -33,6 +33,8 @@ const pollInterval = 100 * time.Millisecond
 
 // Config configures a Manager.
 type Config struct {
+	// ID distinguishes the node from others on its host.
+	ID    string
 	Steps []Step
 	// Pods returns the node's pods with their newest status.
 	Pods func() []*v1.Pod

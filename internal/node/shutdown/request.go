@@ -29,7 +29,7 @@ func (m *Manager) Watch(ctx context.Context) error {
 		return nil
 	}
 	return Logind{
-		MaxDuration: needs, Resume: m.Resume, Log: m.cfg.Log,
+		MaxDuration: needs, Resume: m.Resume, Log: m.cfg.Log, dropIn: dropIn{dropInDir, m.cfg.ID},
 		Shutdown: func(ctx context.Context) error { return m.Shutdown(ctx) },
 	}.Run(ctx)
 }
