@@ -39,21 +39,24 @@ func (e *Executor) resize(ctx context.Context, r Request) error {
 // ensureCgroup creates or grows the pod's cgroup. During a resize, even one that an agent restart interrupted, a container
 // may have its old or its new limits, and cgroup v2 would OOM-kill it to enforce a lower limit on the pod.
 func (e *Executor) ensureCgroup(r Request) error {
-	return e.Cgroups.Ensure(r.Pod, largerOfBoth(r))
+	return e.Cgroups.Ensure(r.Pod, largerOfBoth(currentResources(r), container.PodResources(r.Pod)))
 }
 
-// podWithCgroupAllocation returns the pod with the resources last applied to its cgroup.
-func podWithCgroupAllocation(r Request) *v1.Pod {
+// currentResources returns the largest settings that the pod's cgroup may have before the action.
+func currentResources(r Request) *runtimeapi.LinuxContainerResources {
 	if r.Action.CgroupAllocation == nil {
-		return r.Pod
+		return container.PodResources(r.Pod)
 	}
-	return r.Action.CgroupAllocation.ApplyTo(r.Pod)
+	current := container.PodResources(r.Action.CgroupAllocation.ApplyTo(r.Pod))
+	for _, a := range r.Action.Attempted {
+		current = largerOfBoth(current, container.PodResources(a.ApplyTo(r.Pod)))
+	}
+	return current
 }
 
 // largerOfBoth returns pod cgroup settings that take the maximum of the old and new
 // value of each resource.
-func largerOfBoth(r Request) *runtimeapi.LinuxContainerResources {
-	was, now := container.PodResources(podWithCgroupAllocation(r)), container.PodResources(r.Pod)
+func largerOfBoth(was, now *runtimeapi.LinuxContainerResources) *runtimeapi.LinuxContainerResources {
 	return &runtimeapi.LinuxContainerResources{
 		CpuPeriod: now.CpuPeriod, CpuShares: max(was.CpuShares, now.CpuShares),
 		CpuQuota:           larger(was.CpuQuota, now.CpuQuota),
@@ -96,7 +99,7 @@ func shrinkingFirst(r Request) []containerResize {
 func (e *Executor) checkMemoryUsage(ctx context.Context, r Request) error {
 	var errs []error
 	to := container.PodResources(r.Pod).MemoryLimitInBytes
-	if decreases(container.PodResources(podWithCgroupAllocation(r)).MemoryLimitInBytes, to) {
+	if decreases(currentResources(r).MemoryLimitInBytes, to) {
 		used, err := e.Cgroups.MemoryUsage(r.Pod)
 		switch {
 		case err != nil:

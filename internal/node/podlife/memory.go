@@ -28,6 +28,9 @@ type Memory struct {
 	// last applied to the pod's cgroup, or nil before the cgroup exists.
 	Allocated        *Allocation `json:"allocated,omitempty"`
 	CgroupAllocation *Allocation `json:"sized,omitempty"`
+	// Attempted holds the other allocations that actions may have applied in part since CgroupAllocation was applied.
+	// The pod's cgroup may have grown for them. The slice is never modified in place.
+	Attempted []*Allocation `json:"attempted,omitempty"`
 	// ResizePending and ResizeInProgress are the pod conditions of the same names. Pending means that the resources in the
 	// spec are not allocated yet. InProgress means that they are allocated but not applied yet.
 	ResizePending    *ResizeCondition `json:"resizePending,omitempty"`

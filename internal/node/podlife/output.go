@@ -109,7 +109,9 @@ type Action struct {
 	// CgroupAllocation holds the resources currently applied to the pod's cgroup. EnsureCgroup applies the larger of
 	// them and the resources in the pod spec. Target holds the new resources for ResizePod.
 	CgroupAllocation, Target *Allocation
-	Resizes                  []ContainerResize // ResizePod: the containers that change
+	// Attempted accompanies CgroupAllocation; see Memory.Attempted.
+	Attempted []*Allocation
+	Resizes   []ContainerResize // ResizePod: the containers that change
 }
 
 // ContainerResize identifies a running container to resize to the resources in its spec. From holds its current resources.

@@ -11,7 +11,10 @@ import (
 func (d *decision) prepare() {
 	o := d.in.Observed
 	if o.Cgroup != Present {
-		d.request(Action{ID: "cgroup", Kind: EnsureCgroup, CgroupAllocation: d.mem.CgroupAllocation, Why: "pod-level limits apply to all its containers"})
+		d.request(Action{
+			ID: "cgroup", Kind: EnsureCgroup, CgroupAllocation: d.mem.CgroupAllocation, Attempted: d.mem.Attempted,
+			Why: "pod-level limits apply to all its containers",
+		})
 	}
 	if o.Volumes != Present {
 		d.request(Action{ID: "volumes", Kind: MountVolumes, Why: "containers mount them"})

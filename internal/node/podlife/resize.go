@@ -2,6 +2,7 @@ package podlife
 
 import (
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 )
@@ -12,11 +13,12 @@ import (
 func (d *decision) applyAllocation() {
 	var changed []ContainerResize
 	late := false // true if some container gets its new resources only at its next start
-	sized := d.outdatedCgroupAllocation() == nil
+	sized := d.outdatedCgroupAllocation() == nil && len(d.mem.Attempted) == 0
 	for _, v := range d.withRole(Init, Sidecar, Main) {
 		late = late || d.mem.ResizeInProgress != nil && v.replaced() && d.inProgress(StartContainer, v.spec.Name)
 		inherits := !sized && v.running() && d.in.Pod.Spec.Resources != nil && inheritsPodLimit(v.spec)
-		if v.mem.Resources == nil || sameCompute(v.mem.Resources, &v.spec.Resources) && !inherits {
+		from := d.presumedResources(v)
+		if from == nil || sameCompute(from, &v.spec.Resources) && !inherits {
 			continue
 		}
 		switch {
@@ -32,7 +34,7 @@ func (d *decision) applyAllocation() {
 			})
 			d.continueKill(v, true)
 		default:
-			changed = append(changed, ContainerResize{Container: v.spec.Name, ContainerID: v.inst.ID, From: *v.mem.Resources})
+			changed = append(changed, ContainerResize{Container: v.spec.Name, ContainerID: v.inst.ID, From: *from})
 		}
 	}
 	// All three actions write the pod's cgroup. If they overlapped, the larger, interim limits could be written last.
@@ -40,11 +42,41 @@ func (d *decision) applyAllocation() {
 	if (len(changed) > 0 || !sized && !late) && !busy {
 		d.request(Action{
 			ID: fmt.Sprintf("resize:%d", d.in.Pod.Generation), Kind: ResizePod,
-			CgroupAllocation: d.mem.CgroupAllocation, Target: d.mem.Allocated, Resizes: changed,
+			CgroupAllocation: d.mem.CgroupAllocation, Attempted: d.mem.Attempted, Target: d.mem.Allocated, Resizes: changed,
 			Why: "its resources in the spec changed, and the node granted them",
 		})
 	}
+	d.recordAttempt()
 	d.updateResizeCondition(sized && !late && len(changed) == 0)
+}
+
+// maxAttempted bounds Memory.Attempted for a pod whose resizes keep failing.
+const maxAttempted = 8
+
+// recordAttempt records the allocation if a requested action is about to grow the pod's cgroup for it, so that the
+// cgroup shrinks again if the resize is reverted.
+func (d *decision) recordAttempt() {
+	if d.outdatedCgroupAllocation() == nil {
+		return
+	}
+	old := d.mem.Attempted
+	grows := slices.ContainsFunc(d.out.Actions, func(a Action) bool { return a.CgroupAllocation != nil })
+	if grows && !slices.ContainsFunc(old, func(a *Allocation) bool { return a.matches(d.in.Pod) }) {
+		d.mem.Attempted = append([]*Allocation{d.mem.Allocated}, old[:min(len(old), maxAttempted-1)]...)
+	}
+}
+
+// presumedResources returns the resources last passed to the runtime for the container, or nil. If those need no change,
+// it returns any others that an unfinished resize may have given to the running container.
+func (d *decision) presumedResources(v *containerState) *v1.ResourceRequirements {
+	if v.running() && v.mem.Resources != nil && sameCompute(v.mem.Resources, &v.spec.Resources) {
+		for _, a := range d.mem.Attempted {
+			if r := a.Containers[v.spec.Name]; !sameCompute(&r, &v.spec.Resources) {
+				return &r
+			}
+		}
+	}
+	return v.mem.Resources
 }
 
 // inheritsPodLimit reports whether the pod's limit applies to the container because it has no cpu
@@ -82,7 +114,7 @@ func (d *decision) applyResized(a Action) {
 			v.mem.Resources = now.DeepCopy()
 		}
 	}
-	d.mem.CgroupAllocation = a.Target
+	d.mem.CgroupAllocation, d.mem.Attempted = a.Target, nil
 }
 
 func (d *decision) applyResizeFailure(o Outcome) {

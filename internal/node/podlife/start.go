@@ -52,7 +52,7 @@ func (d *decision) requestStart(v *containerState, attempt int, id, why string) 
 		ID: fmt.Sprintf("start:%s:%d", v.spec.Name, attempt), Kind: StartContainer,
 		Container: v.spec.Name, ContainerID: id, SandboxID: d.sandbox().ID,
 		Attempt: uint32(attempt), Image: v.spec.Image, ImageRef: v.mem.Image.Ref, Why: why,
-		CgroupAllocation: d.outdatedCgroupAllocation(), VolumeRefs: d.volumeRefs(),
+		CgroupAllocation: d.outdatedCgroupAllocation(), Attempted: d.mem.Attempted, VolumeRefs: d.volumeRefs(),
 	})
 	if len(d.out.Actions) == before {
 		return
