@@ -22,8 +22,8 @@ func systemNamed(name string) (system, error) {
 		return system{name: name, recipe: "debian.sh", arch: "amd64", kernelArgs: "console=ttyS0", parts: []part{
 			{"firewalls", firewalls}, {"start", start}, {"pods", runPods}, {"isolation", isolation}, {"kill", kill},
 			{"nodes", nodes}, {"upgrade", upgrade}, {"rules", changedRules}, {"filesystems", fileSystems}, {"container", inContainer},
-			{"resolver", resolver}, {"clock", clock}, {"reboot", reboot}, {"logout", logout}, {"rootless", rootless}, {"purge", purge},
-			{"image", dockerImage},
+			{"resolver", resolver}, {"clock", clock}, {"reboot", reboot}, {"logout", logout}, {"inhibit", inhibitDelay},
+			{"rootless", rootless}, {"purge", purge}, {"image", dockerImage},
 		}}, nil
 	case "kernel":
 		return system{name: "trixie", recipe: "debian.sh", arch: "amd64", kernelArgs: "console=ttyS0 quiet", parts: kernelParts(), hostsSuites: true}, nil
