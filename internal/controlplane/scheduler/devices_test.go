@@ -12,6 +12,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
+	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 const driver = "gpu.example.com"
@@ -174,6 +175,10 @@ func TestDevicesCountInResourceScores(t *testing.T) {
 				Selectors:            []resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: `!device.attributes["` + driver + `"].large`}}},
 			}}, metav1.CreateOptions{})
 			c.must(err)
+			c.eventually("the cache has both nodes and their devices", func() bool {
+				shared := c.Server.Server.Informers()
+				return len(informer.Nodes(shared).Informer().GetStore().List()) == 2 && len(informer.ResourceSlices(shared).Informer().GetStore().List()) == 2
+			})
 			c.runScheduler()
 			for i, node := range nodes {
 				name := fmt.Sprint("p", i)
