@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership/election"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/leader"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -92,6 +93,7 @@ func (s *system) electScheduler(ctx context.Context, components *errgroup.Group)
 	if err != nil {
 		return err
 	}
+	s.controlPlane.api.get().Handle(leader.ResourceMetricsPath, s.controlPlane.scheduler.ResourceMetrics())
 	return s.elect(ctx, components, kubeclient.Scheduler, func(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
 		return s.controlPlane.scheduler.Start(ctx, s.controlPlane.api.get().ComponentConfig(identity.Scheduler()), profiles, shared, components)
 	})

@@ -24,14 +24,19 @@ func (p *Scheduler) set(s *scheduler.Scheduler, pods corelisters.PodLister) {
 	p.scheduler, p.pods = s, pods
 }
 
+// get returns what set has installed.
+func (p *Scheduler) get() (*scheduler.Scheduler, corelisters.PodLister) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.scheduler, p.pods
+}
+
 // rejectionTimeout limits how long the scheduler may take to explain a pending pod.
 const rejectionTimeout = 2 * time.Second
 
 // Rejections returns why each node rejects an unscheduled pod. It returns nil unless this server is the leader.
 func (p *Scheduler) Rejections(ctx context.Context, namespace, name string) []scheduler.Rejection {
-	p.mu.Lock()
-	current, pods := p.scheduler, p.pods
-	p.mu.Unlock()
+	current, pods := p.get()
 	if current == nil {
 		return nil
 	}
