@@ -26,7 +26,7 @@ func (c *Cluster) explain() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
 	defer cancel()
-	c.show("kubectl", "get", "events", "--sort-by=.lastTimestamp", "--namespace", c.namespace)
+	c.show("kubectl", "events", "--namespace", c.namespace)
 	client, err := kubernetes.NewForConfig(c.server.config)
 	if err != nil {
 		c.t.Log(err)

@@ -72,7 +72,7 @@ func (s *Scheduler) bind(ctx, waiting context.Context, b *binding) {
 	if err == nil {
 		bindingDuration.Observe(s.config.Clock.Since(began).Seconds())
 		s.countScheduled(pod, b.attempt)
-		s.config.recorderFor(b.pod).Eventf(pod, v1.EventTypeNormal, "Scheduled", "Successfully assigned %s/%s to %s", pod.Namespace, pod.Name, b.node)
+		s.config.recorderFor(b.pod).Eventf(pod, nil, v1.EventTypeNormal, "Scheduled", "Binding", "Successfully assigned %s/%s to %s", pod.Namespace, pod.Name, b.node)
 		return
 	}
 	if ctx.Err() != nil {

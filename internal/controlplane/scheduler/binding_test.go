@@ -47,10 +47,10 @@ func TestEveryFailedAttemptIsReported(t *testing.T) {
 	c := start(t)
 	c.addPod("p", "1")
 	attempts := func() (count int32) {
-		list, err := c.Client.CoreV1().Events(ns).List(t.Context(), metav1.ListOptions{FieldSelector: "reason=FailedScheduling"})
-		c.must(err)
-		for _, e := range list.Items {
-			count += e.Count
+		for _, e := range c.events("FailedScheduling") {
+			if count++; e.Series != nil {
+				count += e.Series.Count - 1
+			}
 		}
 		return count
 	}

@@ -8,7 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
 
 	"github.com/proa-project/proa/internal/kube/contain"
 )
@@ -87,7 +87,7 @@ type ExtendedResourceProvider interface {
 type Reservation interface {
 	// Bind writes the reservation to the claims and returns when the pod can be bound. It runs in its own goroutine and
 	// may block.
-	Bind(ctx context.Context, events record.EventRecorder) error
+	Bind(ctx context.Context, recorder events.EventRecorder) error
 	// Release gives up the reservation of a pod that was not bound. It may block only if Bind was called.
 	Release(ctx context.Context)
 }
@@ -113,10 +113,10 @@ func (c Config) claimKinds() (kinds []claimKind) {
 // reservations holds a pod's Reservation for each kind of claim.
 type reservations []Reservation
 
-func (all reservations) bind(ctx context.Context, pod *v1.Pod, events record.EventRecorder) error {
+func (all reservations) bind(ctx context.Context, pod *v1.Pod, recorder events.EventRecorder) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, r := range all {
-		group.Go(func() error { return contain.Run(component, keyOf(pod), func() error { return r.Bind(ctx, events) }) })
+		group.Go(func() error { return contain.Run(component, keyOf(pod), func() error { return r.Bind(ctx, recorder) }) })
 	}
 	return group.Wait()
 }

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -33,7 +33,7 @@ func (c *poisonedClaims) PodClaims(p *v1.Pod) (PodClaims, string, error) {
 }
 func (c *poisonedClaims) Filter(*v1.Node) []Reason            { c.panicAt("filter"); return nil }
 func (c *poisonedClaims) Reserve(string) (Reservation, error) { c.panicAt("reserve"); return c, nil }
-func (c *poisonedClaims) Bind(context.Context, record.EventRecorder) error {
+func (c *poisonedClaims) Bind(context.Context, events.EventRecorder) error {
 	c.panicAt("bind")
 	return nil
 }
@@ -48,7 +48,7 @@ func idleScheduler(t *testing.T, pods ...*v1.Pod) *Scheduler {
 	client.PrependReactor("create", "pods", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, nil }) // bindings
 	factory := informer.New(client)
 	s, err := New(Config{
-		Client: client, Informers: factory, Recorder: &record.FakeRecorder{}, Clock: clock.RealClock{}, Devices: &poisonedClaims{},
+		Client: client, Informers: factory, Recorder: &events.FakeRecorder{}, Clock: clock.RealClock{}, Devices: &poisonedClaims{},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
@@ -27,16 +27,16 @@ const Name = "default-scheduler"
 type Config struct {
 	Client    kubernetes.Interface
 	Informers informer.Factory
-	Recorder  record.EventRecorder
+	Recorder  events.EventRecorder
 	Clock     clock.WithTicker
 	Volumes   Claims
 	Devices   Claims
 
 	Profiles  *profile.Set                    // nil means the default
-	Recorders map[string]record.EventRecorder // optional; they replace Recorder, by profile
+	Recorders map[string]events.EventRecorder // optional; they replace Recorder, by profile
 }
 
-func (c Config) recorderFor(pod *v1.Pod) record.EventRecorder {
+func (c Config) recorderFor(pod *v1.Pod) events.EventRecorder {
 	if r, ok := c.Recorders[pod.Spec.SchedulerName]; ok {
 		return r
 	}
@@ -190,7 +190,7 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 		return false
 	}
 	if pod.DeletionTimestamp != nil {
-		s.config.recorderFor(pod.Pod).Event(pod.Pod, v1.EventTypeWarning, "FailedScheduling", "skip schedule deleting pod: "+keyOf(pod.Pod))
+		s.config.recorderFor(pod.Pod).Eventf(pod.Pod, nil, v1.EventTypeWarning, "FailedScheduling", "Scheduling", "skip schedule deleting pod: %s", keyOf(pod.Pod))
 		s.queue.Remove(pod.UID)
 		return true
 	}

@@ -10,7 +10,6 @@ import (
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
@@ -47,7 +46,7 @@ func startServer(t testing.TB, change ...func(*scheduler.Config)) cluster {
 	_, err := s.Client.CoreV1().ServiceAccounts(ns).Create(t.Context(), &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
 	c.must(err)
 	ctx := t.Context()
-	events := eventsink.New(ctx, s.Client.CoreV1())
+	events := eventsink.NewSeriesWriter(ctx, s.Client.EventsV1())
 	factory := s.Server.Informers()
 	allocator, err := devices.New(ctx, s.Client, factory)
 	c.must(err)
@@ -55,7 +54,7 @@ func startServer(t testing.TB, change ...func(*scheduler.Config)) cluster {
 	c.must(err)
 	config := scheduler.Config{
 		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator, Volumes: binder,
-		Recorder: events.NewRecorder(scheme.Scheme, v1.EventSource{Component: scheduler.Name}),
+		Recorder: events.Recorder(scheduler.Name),
 	}
 	for _, f := range change {
 		f(&config)

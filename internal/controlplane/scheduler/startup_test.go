@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
@@ -23,17 +23,17 @@ func TestNoPodIsScheduledBeforeEveryCacheHasSynced(t *testing.T) {
 	for _, late := range []string{"poddisruptionbudgets", "replicasets", "csinodes", "volumeattachments", "devicetaintrules", "deviceclasses"} {
 		synctest.Test(t, func(t *testing.T) {
 			client := fake.NewClientset(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: v1.PodSpec{SchedulerName: scheduler.Name}})
-			factory, events := &lateFactory{informer.New(client), informer.New(client), late}, record.NewFakeRecorder(100)
+			factory, recorder := &lateFactory{informer.New(client), informer.New(client), late}, events.NewFakeRecorder(100)
 			binder, errVolumes := volumes.New(client, factory)
 			allocator, errDevices := devices.New(t.Context(), client, factory)
-			s, err := scheduler.New(scheduler.Config{Client: client, Informers: factory, Recorder: events, Clock: clock.RealClock{}, Volumes: binder, Devices: allocator})
+			s, err := scheduler.New(scheduler.Config{Client: client, Informers: factory, Recorder: recorder, Clock: clock.RealClock{}, Volumes: binder, Devices: allocator})
 			c := cluster{t: t, scheduler: s}
 			c.must(errors.Join(errVolumes, errDevices, err))
 			c.runScheduler()
 			for i, f := range []informer.Factory{factory.Factory, factory.late} {
 				f.Start(t.Context().Done())
 				synctest.Wait()
-				if tried, synced := len(events.Events) > 0, i == 1; tried != synced {
+				if tried, synced := len(recorder.Events) > 0, i == 1; tried != synced {
 					t.Errorf("%s synced: %t, but the pod was tried: %t", late, synced, tried)
 				}
 			}

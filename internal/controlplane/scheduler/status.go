@@ -56,7 +56,7 @@ func (t *statusReporter) report(pod *v1.Pod, a statusUpdate) {
 		if len(note) > maxNoteLength {
 			note = note[:maxNoteLength-len(" ...")] + " ..."
 		}
-		t.config.recorderFor(pod).Event(pod, v1.EventTypeWarning, "FailedScheduling", note)
+		t.config.recorderFor(pod).Eventf(pod, nil, v1.EventTypeWarning, "FailedScheduling", "Scheduling", "%s", note)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

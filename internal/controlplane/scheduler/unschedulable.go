@@ -96,7 +96,7 @@ func (s *Scheduler) preempt(ctx context.Context, pod *v1.Pod, p *Preemption) {
 	var bound []*v1.Pod
 	for _, victim := range victims {
 		if s.abortBinding(victim.UID, errPreempted) {
-			s.config.recorderFor(pod).Event(victim, v1.EventTypeNormal, "Preempted", note+" (in kube-scheduler memory).")
+			s.config.recorderFor(pod).Eventf(victim, pod, v1.EventTypeNormal, "Preempted", "Preempting", "%s (in kube-scheduler memory).", note)
 		} else {
 			bound = append(bound, victim)
 		}
@@ -109,7 +109,7 @@ func (s *Scheduler) evictVictims(ctx context.Context, pod *v1.Pod, victims []*v1
 	for _, victim := range victims {
 		switch err := s.evict(ctx, pod, victim); {
 		case err == nil:
-			s.config.recorderFor(pod).Event(victim, v1.EventTypeNormal, "Preempted", note)
+			s.config.recorderFor(pod).Eventf(victim, pod, v1.EventTypeNormal, "Preempted", "Preempting", "%s", note)
 		case !isGone(err) && ctx.Err() == nil:
 			slog.Warn("Preempting a pod failed", "pod", keyOf(victim), "err", err)
 			s.send(ctx, keyOf(pod), func() {

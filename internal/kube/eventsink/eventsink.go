@@ -61,12 +61,17 @@ func (s *sink) Create(e *v1.Event) (*v1.Event, error) {
 	s.quiet.Reset(quietPeriod)
 	s.mu.Unlock()
 	if e.Type == v1.EventTypeNormal {
-		select {
-		case <-s.done:
-		case <-time.After(min(delay-time.Since(e.LastTimestamp.Time), delay)):
-		}
+		hold(s.done, e.LastTimestamp.Time)
 	}
 	return s.EventSink.Create(e)
+}
+
+// hold waits until the delay of an event has passed, or done is closed.
+func hold(done <-chan struct{}, recorded time.Time) {
+	select {
+	case <-done:
+	case <-time.After(min(delay-time.Since(recorded), delay)):
+	}
 }
 
 // forget restarts event recording after a burst, to free client-go's cache of recent events. The new recording starts

@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/retry"
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
@@ -89,11 +89,11 @@ func (b *Binder) finishAllocation(claim *resourceapi.ResourceClaim) {
 }
 
 // Bind writes the allocations and reservations, and waits for the devices' binding conditions.
-func (r *reservation) Bind(ctx context.Context, events record.EventRecorder) error {
+func (r *reservation) Bind(ctx context.Context, recorder events.EventRecorder) error {
 	// An interrupted write could take effect without being recorded for Release.
 	err := r.writeAll(context.WithoutCancel(ctx))
 	if err == nil && slices.ContainsFunc(r.reserved, hasBindingConditions) {
-		events.Eventf(r.pod, v1.EventTypeNormal, "BindingConditionsPending", "waiting for binding conditions for device on node %s", r.node)
+		recorder.Eventf(r.pod, nil, v1.EventTypeNormal, "BindingConditionsPending", "Scheduling", "waiting for binding conditions for device on node %s", r.node)
 		err = r.wait(ctx)
 	}
 	if err != nil {

@@ -5,44 +5,48 @@ import (
 	"context"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/volumes"
+	"github.com/proa-project/proa/internal/kube/eventsink"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/kubeclient"
 )
 
 // Start creates a scheduler and runs it until ctx, which spans one leadership term, is cancelled.
 func (p *Scheduler) Start(ctx context.Context, api *rest.Config, profiles *profile.Set, shared informer.Factory, components *errgroup.Group) error {
-	clients, err := kubeclient.New(ctx, kubeclient.Scheduler, api, shared)
+	client, err := kubernetes.NewForConfig(kubeclient.Named(kubeclient.Scheduler, api))
 	if err != nil {
 		return err
 	}
-	binder, err := volumes.New(clients.Client, clients.Informers)
+	binder, err := volumes.New(client, shared)
 	if err != nil {
 		return err
 	}
-	allocator, err := devices.New(ctx, clients.Client, clients.Informers)
+	allocator, err := devices.New(ctx, client, shared)
 	if err != nil {
 		return err
 	}
-	recorders := map[string]record.EventRecorder{}
+	writer := eventsink.NewSeriesWriter(ctx, client.EventsV1())
+	recorders := map[string]events.EventRecorder{}
 	for name := range profiles.ByName {
-		recorders[name] = clients.Recorder(name, "")
+		recorders[name] = writer.Recorder(name)
 	}
 	sched, err := scheduler.New(scheduler.Config{
 		Profiles: profiles, Recorders: recorders,
-		Client: clients.Client, Informers: clients.Informers, Recorder: clients.Recorder(scheduler.Name, ""), Clock: clients.Clock, Volumes: binder, Devices: allocator,
+		Client: client, Informers: shared, Recorder: writer.Recorder(scheduler.Name), Clock: clock.RealClock{}, Volumes: binder, Devices: allocator,
 	})
 	if err != nil {
 		return err
 	}
 	components.Go(func() error {
-		p.set(sched, informer.Pods(clients.Informers).Lister())
+		p.set(sched, informer.Pods(shared).Lister())
 		defer p.set(nil, nil)
 		return sched.Run(ctx)
 	})

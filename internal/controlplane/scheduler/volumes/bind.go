@@ -11,7 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/tools/events"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
@@ -35,7 +35,7 @@ func (r *reservation) Release(context.Context) {
 }
 
 // Bind writes the reserved volume and claim bindings to the API and waits until every claim is bound.
-func (r *reservation) Bind(ctx context.Context, _ record.EventRecorder) error {
+func (r *reservation) Bind(ctx context.Context, _ events.EventRecorder) error {
 	err := r.write(ctx)
 	if err == nil {
 		err = r.wait(ctx)
