@@ -38,11 +38,11 @@ type SeriesWriter struct {
 	recent map[seriesKey]*series // only run's goroutine accesses it
 }
 
-// seriesKey is what the events of a series have in common. Unlike client-go's key it includes the note, so that a new
-// cause is not counted as a repeat of the previous one.
+// seriesKey identifies the latest series of a warning about an object. It has no resource version of that object and no
+// note, so that memory does not grow with their changes.
 type seriesKey struct {
-	regarding, related               v1.ObjectReference
-	controller, reason, action, note string
+	regarding, related         v1.ObjectReference
+	controller, reason, action string
 }
 
 type series struct {
@@ -80,12 +80,17 @@ func (w *SeriesWriter) run(ctx context.Context) {
 
 // countWarning stores a warning and its first repeat immediately. Later repeats are left to sweep.
 func (w *SeriesWriter) countWarning(ctx context.Context, e *eventsv1.Event) {
-	key := seriesKey{regarding: e.Regarding, controller: e.ReportingController, reason: e.Reason, action: e.Action, note: e.Note}
+	key := seriesKey{regarding: e.Regarding, controller: e.ReportingController, reason: e.Reason, action: e.Action}
+	key.regarding.ResourceVersion = ""
 	if e.Related != nil {
 		key.related = *e.Related
 	}
 	s := w.recent[key]
-	if s == nil {
+	// As in client-go, a new resource version ends a series. So does a new note, so that a new cause is not hidden.
+	if s == nil || s.event.Regarding != e.Regarding || s.event.Note != e.Note {
+		if s != nil && s.count > 2 {
+			w.storeSeries(ctx, s)
+		}
 		s = &series{event: e}
 		w.recent[key] = s
 	}

@@ -71,3 +71,21 @@ func TestSeriesWriterDelaysAndLimitsABurst(t *testing.T) {
 		}
 	})
 }
+
+// A pending pod gets a new message and resource version whenever a node joins.
+func TestSeriesWriterRemembersOnlyTheLatestWarningOfAnObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := fake.NewSimpleClientset()
+		w := NewSeriesWriter(t.Context(), client.EventsV1())
+		const warnings = 10
+		for i := range warnings {
+			pod := &v1.ObjectReference{Namespace: "ns", Name: "p", ResourceVersion: fmt.Sprint(i)}
+			w.Recorder("test").Eventf(pod, nil, v1.EventTypeWarning, "Reason", "Action", "0/%d nodes are available", i)
+			time.Sleep(time.Second)
+		}
+		synctest.Wait()
+		if writes := len(client.Actions()); writes != warnings || len(w.recent) != 1 {
+			t.Errorf("%d writes and %d series in memory, want %d and 1", writes, len(w.recent), warnings)
+		}
+	})
+}
