@@ -186,10 +186,12 @@ func inhibitDelay(s *session) error {
 		until busctl get-property org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager InhibitDelayMaxUSec | grep -x "t $micros"; do
 			[ $SECONDS -lt 300 ] || exit; sleep 1
 		done`
+	s.run(`sudo mkdir -p /usr/lib/systemd/logind.conf.d
+		printf '[Login]\nInhibitDelayMaxSec=30\n' | sudo tee /usr/lib/systemd/logind.conf.d/unattended-upgrades-logind-maxdelay.conf`)
 	s.expect("shutdownGracePeriod raises logind's delay", "t 45000000", `sudo proa down
 		echo '{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, shutdownGracePeriod: 45s}' | sudo tee /var/lib/proa/kubelet.yaml
 		sudo proa up; micros=45000000`+await)
-	s.expect("down restores it", "t 5000000", "sudo proa down; sudo rm /var/lib/proa/kubelet.yaml; micros=5000000"+await+"; sudo proa up")
+	s.expect("down restores it", "t 30000000", "sudo proa down; sudo rm /var/lib/proa/kubelet.yaml; micros=30000000"+await+"; sudo proa up")
 	return nil
 }
 

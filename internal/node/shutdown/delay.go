@@ -21,11 +21,12 @@ const (
 )
 
 // dropIn is a node's override of logind's InhibitDelayMaxSec. The file's name has the delay before the node's ID,
-// because the last file in lexical order wins, and that must be the longest delay of the host's nodes.
+// because the last file in lexical order wins, and that must be the longest delay of the host's nodes. A numeric
+// prefix would lose to the drop-in of unattended-upgrades.
 type dropIn struct{ dir, id string }
 
 func (d dropIn) path(seconds string) string {
-	return filepath.Join(d.dir, "99-proa-"+seconds+"-"+d.id+".conf")
+	return filepath.Join(d.dir, "zz-proa-"+seconds+"-"+d.id+".conf")
 }
 
 func (d dropIn) files() []string {
