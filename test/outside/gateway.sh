@@ -28,8 +28,12 @@ check_addon() {
 }
 
 # Traefik opens no ports for Gateways, and the addon has only 80 and 443. The tests of optional features use three more.
+# Traefik accepts a TLSRoute before it serves it. A connection in between reaches its HTTP server, and both sides wait
+# to read: the tests have no deadline, and the default readTimeout of 60 s outlasts them.
 manifest() {
+  local timeout=transport.respondingTimeouts.readTimeout=5s
   sed -e '/--ping=true/a\        - --entryPoints.tls.address=:8443\n        - --entryPoints.mqtt.address=:8883' \
+    -e "/--ping=true/a\\        - --entryPoints.tls.$timeout\\n        - --entryPoints.mqtt.$timeout" \
     -e '/name: websecure, port/a\  - {name: alt, port: 8080}\n  - {name: tls, port: 8443}\n  - {name: mqtt, port: 8883}' \
     "$root/internal/controlplane/addons/ingress.yaml"
 }
