@@ -88,8 +88,12 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= simulation machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release kernel-test install-test tutorial-test clients driver-test machine-test-driver why-test outside-test torture soak critest registry-conformance compare compare-older kubectl-tests conformance node-conformance compare-pods compare-controllers compare-dns compare-lists
-verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
+# An interrupted suite starts over, so kernel-test and torture are sharded.
+SUITES ?= test simulation clients install-test tutorial-test driver-test why-test outside-test soak $(TORTURE_SHARDS) \
+	machine-test $(addprefix machine-test-,trixie selinux arm64 release driver) $(KERNEL_SHARDS) \
+	critest registry-conformance kubectl-tests conformance node-conformance \
+	compare compare-older compare-pods compare-controllers compare-dns compare-lists
+verify: setup ## all suites, for many hours: VMs, torture, upstream's suites, differential tests
 	@go run ./test/verify $(if $(LIST),-list) $(SUITES)
 
 simulation:
@@ -105,8 +109,17 @@ machine-test-arm64: release
 	@hack/setup.sh test arm64-vm
 	go run ./test/machine -suite arm64 -cpus 1 -proa dist/arm64/proa
 
-.PHONY: kernel-test
-kernel-test: setup build ## test on cgroup v2 with Ubuntu's AppArmor settings, in QEMU; PART=regexp RERUN=1 KEEP=1
+KERNEL_SHARDS := $(addprefix kernel-test-,cluster node resources pod-resize pods go container)
+kernel-test-cluster:    PART = ^(cluster|labelled|critest|e2e)
+kernel-test-node:       PART = ^node/host
+kernel-test-resources:  PART = ^node/(privileged|metrics|pod-resources|resize)
+kernel-test-pod-resize: PART = ^node/pod-resize
+kernel-test-pods:       PART = ^compare-pods
+kernel-test-go:         PART = ^go/
+kernel-test-container:  PART = ^container/
+.PHONY: kernel-test $(KERNEL_SHARDS)
+kernel-test: ## test on cgroup v2 with Ubuntu's AppArmor settings, in QEMU; PART=regexp RERUN=1 KEEP=1
+kernel-test $(KERNEL_SHARDS): setup build
 	@hack/setup.sh test
 	go run ./test/machine -suite kernel -cpus 1 -memory 5120 -part '$(value PART)' $(if $(RERUN),-rerun) $(if $(KEEP),-keep)
 
@@ -120,10 +133,20 @@ machine-test: setup build ## test proa on unmodified Debian in QEMU; SUITE=bookw
 	@hack/setup.sh test
 	go run ./test/machine $(if $(SUITE),-suite $(SUITE)) $(if $(PROA),-proa $(PROA)) -part '$(PART)' $(if $(KEEP),-keep)
 
+TORTURE := PROA_TORTURE=1 go test -vet=off -count=1 -v
 torture: setup build ## kill processes, corrupt files, fill disks and upgrade (takes hours); PROA_TORTURE_SEED=n repeats a run
 	@hack/setup.sh test
-	PROA_TORTURE=1 go test -vet=off -count=1 -timeout 5h -v ./test/torture $(if $(PART),-run '$(PART)')
-	$(if $(PART),,PROA_TORTURE=1 go test -vet=off -count=1 -timeout 60m -v ./test/e2e -run '$(SLOW_E2E)')
+	$(TORTURE) -timeout 5h ./test/torture $(if $(PART),-run '$(PART)')
+	$(if $(PART),,$(MAKE) torture-e2e)
+
+TORTURE_SHARDS := torture-faults torture-sequences torture-e2e
+torture-faults:    TESTS = -timeout 5h ./test/torture -skip '^TestOperatorSequences$$'
+torture-sequences: TESTS = -timeout 5h ./test/torture -run '^TestOperatorSequences$$'
+torture-e2e:       TESTS = -timeout 60m ./test/e2e -run '$(SLOW_E2E)'
+.PHONY: $(TORTURE_SHARDS)
+$(TORTURE_SHARDS): setup build
+	@hack/setup.sh test
+	$(TORTURE) $(TESTS)
 
 .PHONY: soak
 soak: setup build ## churn every kind of object, and fail if anything grows with history; ROUNDS=n

@@ -18,9 +18,10 @@ import (
 // stateDir has a result and a log for each suite.
 const stateDir = ".cache/verify"
 
-// selectors are the Makefile's variables with which a suite would pass without testing all of this checkout.
+// selectors are the variables with which a suite would pass without testing all of this checkout.
 var selectors = []string{
 	"ANY", "APIS", "FOCUS", "GATES", "KINDS", "PART", "PROA", "PROA_BIN", "QUICK", "RERUN", "ROUNDS", "SEEDS", "SKIP", "SUITE", "VERSION", "WHAT",
+	"PROA_SEQUENCE_SEEDS", "PROA_TORTURE_JOBS",
 }
 
 func main() {
