@@ -16,6 +16,7 @@ home=$PWD/gopher; chmod 755 .
 overlay() { mkdir -p "$2" "$2.upper" "$2.work"; mount -t overlay overlay -o "lowerdir=$1,upperdir=$2.upper,workdir=$2.work" "$2"; }
 overlay "$(go env GOCACHE)" "$home/.cache/go-build"
 overlay "$(go env GOMODCACHE)" "$home/go/pkg/mod"
+rm -rf "$home"/go/pkg/mod/{,cache/download/}github.com/proa-project # hides what this host has cached of proa itself
 { cat /etc/passwd; echo "gopher:x:4242:4242::$home:/bin/sh"; } >passwd; mount --bind passwd /etc/passwd
 mount -t tmpfs tmpfs /var/cache
 git init --quiet "$home/proa"; git -C "$SOURCE" archive HEAD | tar -x -C "$home/proa"
