@@ -33,10 +33,11 @@ func startProcess(cmd *exec.Cmd, logFile string) (stop func(), err error) {
 	}, nil
 }
 
-// goCommand returns a go command that runs in dir and installs binaries there.
+// goCommand returns a go command that runs in dir and installs binaries there. It has the Makefile's flags, to reuse
+// the build cache, but not proa's build tags.
 func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -gcflags=all=-dwarf=false")
 	return cmd
 }
 
