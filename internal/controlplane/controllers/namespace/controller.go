@@ -22,7 +22,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	listers "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
@@ -62,28 +61,33 @@ func New(client kubernetes.Interface, objects metadata.Interface, factory inform
 		}
 		return c.reconcile(ctx, key)
 	})
-	pods, claims := informer.Pods(factory).Informer(), informer.PersistentVolumeClaims(factory).Informer()
 	return c.loop, errors.Join(
 		c.loop.Watch(namespaces.Informer(), nil),
-		c.loop.WatchChanges(pods, lastDeleted(pods.GetIndexer(), namespaces.Lister())),
-		c.loop.WatchChanges(claims, lastDeleted(claims.GetIndexer(), namespaces.Lister())),
+		c.loop.WatchChanges(informer.Pods(factory).Informer(), lastDeleted(namespaces.Lister())),
+		c.loop.WatchChanges(informer.PersistentVolumeClaims(factory).Informer(), lastDeleted(namespaces.Lister())),
 	)
 }
 
-// lastDeleted returns an event handler that queues a terminating namespace once it has none of the objects left.
-func lastDeleted(objects cache.Indexer, namespaces listers.NamespaceLister) func(old, current any) []string {
+// lastDeleted returns an event handler that queues a terminating namespace once it has none of the objects left. It
+// keeps its own counts, because a lookup in the informer's index copies and sorts all keys of the namespace.
+func lastDeleted(namespaces listers.NamespaceLister) func(old, current any) []string {
+	counts := map[string]int{}
 	return func(old, current any) []string {
+		if old == nil {
+			counts[current.(metav1.Object).GetNamespace()]++
+		}
 		if current != nil {
 			return nil
 		}
-		ns, err := namespaces.Get(old.(metav1.Object).GetNamespace())
-		if err != nil || ns.DeletionTimestamp == nil {
+		name := old.(metav1.Object).GetNamespace()
+		if counts[name]--; counts[name] > 0 {
 			return nil
 		}
-		if left, err := objects.IndexKeys(cache.NamespaceIndex, ns.Name); err != nil || len(left) > 0 {
+		delete(counts, name)
+		if ns, err := namespaces.Get(name); err != nil || ns.DeletionTimestamp == nil {
 			return nil
 		}
-		return []string{ns.Name}
+		return []string{name}
 	}
 }
 
