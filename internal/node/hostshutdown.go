@@ -35,9 +35,9 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 		}
 	}
 	alive := slices.DeleteFunc(slices.Clone(seen.Instances), func(c podlife.Instance) bool { return !c.Alive() })
-	exited := map[string]chan struct{}{}
+	exited, rank := map[string]chan struct{}{}, map[string]int{}
 	for _, c := range alive {
-		exited[c.ID] = make(chan struct{})
+		exited[c.ID], rank[c.ID] = make(chan struct{}), stopOrder(pod, c.Name)
 	}
 	var wg sync.WaitGroup
 	for _, c := range alive {
@@ -47,7 +47,7 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 				do(graceful, c, podlife.Action{Kind: podlife.RunHook, Hook: podlife.PreStop})
 			}
 			for _, other := range alive {
-				if stopOrder(pod, other.Name) < stopOrder(pod, c.Name) {
+				if rank[other.ID] < rank[c.ID] {
 					select {
 					case <-exited[other.ID]:
 					case <-graceful.Done():

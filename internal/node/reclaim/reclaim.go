@@ -84,7 +84,7 @@ func (c Config) enforceAllocatable(capacity v1.ResourceList) {
 }
 
 // enforceReserved limits the host's daemons to the resources that are reserved for them. The kubelet exits if that fails,
-// but here that would also stop the control plane.
+// but existing clusters may have such settings, and an upgrade must not stop them.
 func (c Config) enforceReserved() {
 	for _, r := range c.Settings.ReservedCgroups {
 		if err := c.Cgroups.LimitReserved(r.Path, r.Limits); err != nil {

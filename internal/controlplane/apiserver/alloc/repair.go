@@ -51,7 +51,10 @@ func (r *Repairer) repairAddresses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	unmatched := byAddress(services)
+	unmatched, parents := byAddress(services), sets.New[networkingv1.ParentReference]()
+	for _, s := range services {
+		parents.Insert(referenceTo(s))
+	}
 	unused := sets.New[types.UID]()
 	var errs []error
 	for _, a := range addresses {
@@ -62,7 +65,7 @@ func (r *Repairer) repairAddresses(ctx context.Context) error {
 		unused.Insert(a.UID)
 		if r.unusedAddresses.Has(a.UID) {
 			r.Services.Log.Info("Releasing a leaked cluster IP", "ip", a.Name)
-			r.reportLeak(a, services)
+			r.reportLeak(a, parents)
 			errs = append(errs, r.Store.DeleteUnchanged(ctx, a))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-base/metrics"
 	"k8s.io/component-base/metrics/legacyregistry"
 )
@@ -95,14 +96,14 @@ func (r *Repairer) warnAboutIP(s *corev1.Service, ip netip.Addr, reason, format 
 }
 
 // reportLeak records an event on an IPAddress that no Service uses.
-func (r *Repairer) reportLeak(a *networkingv1.IPAddress, services []*corev1.Service) {
+func (r *Repairer) reportLeak(a *networkingv1.IPAddress, services sets.Set[networkingv1.ParentReference]) {
 	warn := func(reason, format string, args ...any) {
 		r.AddressEvents.Eventf(a, nil, corev1.EventTypeWarning, reason, "IPAddressAllocation", format, args...)
 	}
 	switch parent := a.Spec.ParentRef; {
 	case parent.Group != "" || parent.Resource != "services":
 		warn("IPAddressNotAllocated", "IPAddress %s appears to have been modified, not referencing a Service %v: cleaning up", a.Name, parent)
-	case slices.ContainsFunc(services, func(s *corev1.Service) bool { return referenceTo(s) == *parent }):
+	case services.Has(*parent):
 		warn("IPAddressWrongReference", "IPAddress: %s for Service %s/%s has a wrong reference; cleaning up", a.Name, parent.Namespace, parent.Name)
 	default:
 		warn("IPAddressNotAllocated", "IPAddress: %s for Service %s/%s appears to have leaked: cleaning up", a.Name, parent.Namespace, parent.Name)
