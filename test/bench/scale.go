@@ -26,7 +26,7 @@ const (
 
 // scale measures the control plane with simulated nodes, and with pods of Deployments on them.
 func (b *bench) scale(ctx context.Context, o options) (results []Result, err error) {
-	stop, err := b.startKwok(ctx, simulatedLabel)
+	stop, err := b.startKwok(ctx, simulatedLabel, o.nodes)
 	if err != nil {
 		return nil, err
 	}

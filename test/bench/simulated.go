@@ -33,22 +33,26 @@ var kwokStages = []string{
 	"pod/fast/pod-ready.yaml", "pod/fast/pod-complete.yaml", "pod/fast/pod-delete.yaml",
 }
 
-// kwokConfig gives kwok the concurrency of a thousand real nodes.
+// nodesPerLeaseWorker sets how many leases kwok renews concurrently. Real nodes do not wait for each other, but a
+// worker renews its leases in turn, so they expire once a request takes longer than 50 s divided by this number.
+const nodesPerLeaseWorker = 32
+
+// kwokConfig takes the number of lease workers.
 const kwokConfig = `apiVersion: config.kwok.x-k8s.io/v1alpha1
 kind: KwokConfiguration
 options:
   podPlayStageParallelism: 32
   nodePlayStageParallelism: 32
-  nodeLeaseParallelism: 32
+  nodeLeaseParallelism: %d
 `
 
-// startKwok starts a kwok that manages the nodes with the annotation. stop kills it.
-func (b *bench) startKwok(ctx context.Context, annotation string) (stop func(), err error) {
+// startKwok starts a kwok that manages the nodes with the annotation, sized for the given number. stop kills it.
+func (b *bench) startKwok(ctx context.Context, annotation string, nodes int) (stop func(), err error) {
 	dir, err := os.MkdirTemp("", "proa-bench-kwok-")
 	if err != nil {
 		return nil, err
 	}
-	end, err := runKwok(ctx, filepath.Join(b.status.DataDir, "kubeconfig"), dir, annotation)
+	end, err := runKwok(ctx, filepath.Join(b.status.DataDir, "kubeconfig"), dir, annotation, nodes)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
@@ -59,7 +63,7 @@ func (b *bench) startKwok(ctx context.Context, annotation string) (stop func(), 
 }
 
 // runKwok starts the kwok on the PATH if it has the right version, or else builds one in dir, where it has its files.
-func runKwok(ctx context.Context, kubeconfig, dir, annotation string) (stop func(), err error) {
+func runKwok(ctx context.Context, kubeconfig, dir, annotation string, nodes int) (stop func(), err error) {
 	out, err := goCommand(ctx, dir, "mod", "download", "-json", kwokModule+"@"+kwokVersion).Output()
 	if err != nil {
 		return nil, fmt.Errorf("download kwok: %w", err)
@@ -76,7 +80,7 @@ func runKwok(ctx context.Context, kubeconfig, dir, annotation string) (stop func
 		}
 	}
 	config := filepath.Join(dir, "kwok.yaml")
-	if err := os.WriteFile(config, []byte(kwokConfig), 0o600); err != nil {
+	if err := os.WriteFile(config, fmt.Appendf(nil, kwokConfig, 1+nodes/nodesPerLeaseWorker), 0o600); err != nil {
 		return nil, err
 	}
 	// Without an address, nothing tries to reach the simulated nodes.
@@ -87,7 +91,7 @@ func runKwok(ctx context.Context, kubeconfig, dir, annotation string) (stop func
 	return startProcess(exec.CommandContext(ctx, executable, args...), filepath.Join(dir, "kwok.log"))
 }
 
-// createNodes creates simulated nodes in three zones and returns when all are Ready.
+// createNodes creates simulated nodes in three zones and returns when all are Ready and have a pod CIDR.
 func (b *bench) createNodes(ctx context.Context, n int) error {
 	err := inParallel(n, func(i int) error {
 		node := simulatedNode(fmt.Sprintf("simulated-%d", i), simulatedLabel)
@@ -106,7 +110,7 @@ func (b *bench) createNodes(ctx context.Context, n int) error {
 		ready := 0
 		for i := range nodes.Items {
 			for _, c := range nodes.Items[i].Status.Conditions {
-				if c.Type == v1.NodeReady && c.Status == v1.ConditionTrue {
+				if c.Type == v1.NodeReady && c.Status == v1.ConditionTrue && nodes.Items[i].Spec.PodCIDR != "" {
 					ready++
 				}
 			}
