@@ -136,6 +136,10 @@ cni = {bin_dirs = ["/opt/cni/bin", "/usr/lib/cni"]}
     kubeconfig ` + kubeconfigPath + `
     pods insecure
   }
+  cache 30 {
+    disable success cluster.local
+    disable denial cluster.local
+  }
 }`,
 	}
 }
