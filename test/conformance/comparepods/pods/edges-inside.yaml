@@ -106,7 +106,7 @@
   steps: [{until: up}, {dial: "18093"}]
 - name: static-critical-class
   static: true
-  spec: {priorityClassName: system-node-critical, containers: [{command: [probe, report process, idle]}]}
+  spec: {priorityClassName: system-node-critical, containers: [{command: [probe, report process, idle, sleep 3s]}]} # see static.yaml
 - name: dns-aliases
   objects:
   - {kind: Service, metadata: {name: web}, spec: {clusterIP: 10.43.0.93, ports: [{port: 80}]}}

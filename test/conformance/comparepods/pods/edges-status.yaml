@@ -34,7 +34,7 @@
   steps: [{wait: "event=main/Unhealthy main:idle"}, {patch: {metadata: {labels: {sync: now}}}}, {sleep: 5}, {until: Running}]
 - name: static-explicit-default
   static: true
-  spec: {containers: [{command: *idle}]}
+  spec: {containers: [{command: [probe, idle, sleep 3s]}]} # see static.yaml
   steps: [{wait: up}, {edit: {spec: {dnsPolicy: ClusterFirst}}}, {sleep: 8}, {until: up}]
 - name: critical-pod-cannot-fit
   spec:

@@ -1,4 +1,7 @@
 # Static pods. A replaced pod's actors keep counting their runs, so its main container is main#2.
+#
+# The kubelet reports a removed pod's exit only if it precedes the next housekeeping, which runs every 2 seconds. Static
+# pods therefore take at least that long to stop, so that their last status does not depend on timing.
 - name: static
   static: true
   metadata: {labels: {app: a}, annotations: {note: b}}
@@ -11,7 +14,7 @@
       env:
       - {name: NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
       - {name: UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
-      command: [probe, out hello\n, report, idle]
+      command: [probe, out hello\n, report, idle, sleep 3s]
   steps: [{until: up}, {exec: {command: [probe, report env]}}]
 - name: static-edit
   static: true
@@ -23,7 +26,7 @@
   order: [["main.preStop:exit", "main:SIGTERM", "main:exit", "main#2:start"]]
 - name: static-returns
   static: true
-  spec: {containers: [{command: &idle [probe, idle]}]}
+  spec: {containers: [{command: &idle [probe, idle, sleep 3s]}]}
   steps: [{wait: up}, {remove: true}, {wait: "gone main:exit"}, {edit: {metadata: {labels: {back: "yes"}}}}, {until: "mirrors=2 up main#2:idle"}]
 - name: static-mirror-deleted
   static: true
@@ -33,7 +36,7 @@
   static: true
   spec:
     containers:
-    - command: [probe, 1:mark idle, 1:await go, 1:exit 3, idle]
+    - command: [probe, 1:mark idle, 1:await go, 1:exit 3, idle, sleep 3s]
       readinessProbe: {exec: {command: [probe]}}
   steps: [{wait: up}, {release: go}, {until: up main.restarts=1}]
   racy: Unhealthy # a probe may be running when the container exits
