@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/test/conformance/internal/assets"
-	"github.com/proa-project/proa/test/conformance/internal/cluster"
 	"github.com/proa-project/proa/test/conformance/internal/record"
 	"github.com/proa-project/proa/test/conformance/internal/suite"
 	"github.com/proa-project/proa/test/conformance/internal/testnode"
@@ -71,11 +70,7 @@ func (c config) judgeNode(ctx context.Context, made assets.Assets, specs []suite
 	}
 	defer os.RemoveAll(bin)
 	binary := filepath.Join(bin, "proa")
-	version, err := cluster.Cluster{Binary: binary}.Version(ctx)
-	if err != nil {
-		return err
-	}
-	q := queue{budget: cmp.Or(c.batch, 2*time.Minute), version: version, results: results, out: os.Stderr}
+	q := queue{budget: cmp.Or(c.batch, 2*time.Minute), results: results, out: os.Stderr}
 	for i := range c.hosts {
 		host := &testnode.Host{Config: testnode.Config{
 			Binary: binary, Dir: filepath.Join(results.Dir(), fmt.Sprint("host", i)), Assets: made, Logs: results.Logs(), Limit: c.limit,

@@ -25,7 +25,6 @@ type runner interface {
 type queue struct {
 	runners []runner      // of independent clusters
 	budget  time.Duration // see suite.Batches
-	version string        // of proa
 	results *record.Run
 	out     io.Writer
 
@@ -84,7 +83,6 @@ func (q *queue) run(ctx context.Context, r runner, batch []suite.Spec) error {
 			rest = append(rest, batch[i])
 			continue
 		}
-		result.Version = q.version
 		q.print(result)
 		err = errors.Join(err, q.results.Add(result))
 	}

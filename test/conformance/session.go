@@ -51,7 +51,11 @@ func (c config) run(ctx context.Context) error {
 		}
 		return nil
 	}
-	results, err := record.Open(c.runDir(), c.kept())
+	version, err := cluster.Cluster{Binary: filepath.Join(c.root, "bin", "proa")}.Version(ctx)
+	if err != nil {
+		return err
+	}
+	results, err := record.Open(c.runDir(), version, c.kept())
 	if err != nil {
 		return err
 	}
@@ -102,10 +106,6 @@ func (c config) runDir() string {
 // judge runs specs of the e2e suite against a cluster.
 func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spec, results *record.Run) (err error) {
 	proa := cluster.Cluster{Binary: filepath.Join(c.root, "bin", "proa"), Data: filepath.Join(c.state, "cluster"), Two: c.nodes == 2, Dual: c.dual, Minor: c.minor, Log: os.Stderr}
-	version, err := proa.Version(ctx)
-	if err != nil {
-		return err
-	}
 	release, err := proa.Hold(!c.keep)
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	if !proa.Two { // another cluster of this machine may have /var/lib/kubelet
 		e2e.Args = append(e2e.Args, "--kubelet-root-dir="+proa.Data)
 	}
-	q := queue{budget: c.batch, runners: []runner{e2e}, version: version, results: results, out: os.Stderr}
+	q := queue{budget: c.batch, runners: []runner{e2e}, results: results, out: os.Stderr}
 	return q.runAll(ctx, specs, c.parallel)
 }
 

@@ -21,6 +21,7 @@ import (
 // Run is one run of a selection of tests, with a dedicated directory.
 type Run struct {
 	dir     string
+	version string // of proa
 	lock    *os.File
 	mu      sync.Mutex
 	results map[string]suite.Result // the latest of each test
@@ -34,13 +35,13 @@ const (
 	doneFile    = "done"
 )
 
-// Open opens the run in dir. If keep is nil, an interrupted run resumes and a completed one starts over. Otherwise keep
-// selects which previous results to retain.
-func Open(dir string, keep func(suite.Result) bool) (*Run, error) {
+// Open opens the run of a version of proa in dir. If keep is nil, only an interrupted run of that version resumes.
+// Otherwise keep selects which previous results to retain.
+func Open(dir, version string, keep func(suite.Result) bool) (*Run, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "logs"), 0o755); err != nil {
 		return nil, err
 	}
-	r := &Run{dir: dir, results: map[string]suite.Result{}, took: map[string]time.Duration{}}
+	r := &Run{dir: dir, version: version, results: map[string]suite.Result{}, took: map[string]time.Duration{}}
 	if err := r.exclusive(); err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (r *Run) load() error {
 // begin rewrites the results file with the retained results, and leaves it open for new ones.
 func (r *Run) begin(keep func(suite.Result) bool) (err error) {
 	if !r.done && keep == nil {
-		keep = func(suite.Result) bool { return true }
+		keep = func(old suite.Result) bool { return old.Version == r.version }
 	}
 	for name, result := range r.results {
 		if keep == nil || !keep(result) {
@@ -136,6 +137,7 @@ func (r *Run) Took(test string) time.Duration { return r.took[test] }
 func (r *Run) Add(result suite.Result) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	result.Version = r.version
 	r.results[result.Name] = result
 	return r.write(result)
 }

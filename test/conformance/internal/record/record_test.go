@@ -10,7 +10,7 @@ import (
 
 func open(t *testing.T, dir string, keep func(suite.Result) bool) *Run {
 	t.Helper()
-	r, err := Open(dir, keep)
+	r, err := Open(dir, "v1", keep)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,6 +44,22 @@ func TestResumesInterruptedRun(t *testing.T) {
 	defer r.Close()
 	if !r.Has("a") || !r.Has("b") || r.Has("c") {
 		t.Errorf("results after an interruption: %v", r.Results())
+	}
+}
+
+func TestStartsOverWithAnotherVersion(t *testing.T) {
+	dir := t.TempDir()
+	r := open(t, dir, nil)
+	add(t, r, "a", suite.Passed)
+	r.Close()
+
+	r, err := Open(dir, "v2", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if r.Has("a") {
+		t.Error("a result of another version was kept")
 	}
 }
 
@@ -91,7 +107,7 @@ func TestOneRunAtATime(t *testing.T) {
 	dir := t.TempDir()
 	r := open(t, dir, nil)
 	defer r.Close()
-	if other, err := Open(dir, nil); err == nil {
+	if other, err := Open(dir, "v1", nil); err == nil {
 		other.Close()
 		t.Error("two runs hold the same directory")
 	}
