@@ -33,11 +33,11 @@ var kwokStages = []string{
 	"pod/fast/pod-ready.yaml", "pod/fast/pod-complete.yaml", "pod/fast/pod-delete.yaml",
 }
 
-// nodesPerLeaseWorker sets how many leases kwok renews concurrently. Real nodes do not wait for each other, but a
-// worker renews its leases in turn, so they expire once a request takes longer than 50 s divided by this number.
+// nodesPerLeaseWorker sizes kwok's pool of lease workers. A worker renews leases sequentially, so nodes become NotReady
+// if this many requests take longer than the node monitor grace period.
 const nodesPerLeaseWorker = 32
 
-// kwokConfig takes the number of lease workers.
+// kwokConfig is a format string whose argument is the number of lease workers.
 const kwokConfig = `apiVersion: config.kwok.x-k8s.io/v1alpha1
 kind: KwokConfiguration
 options:
@@ -46,7 +46,7 @@ options:
   nodeLeaseParallelism: %d
 `
 
-// startKwok starts a kwok that manages the nodes with the annotation, sized for the given number. stop kills it.
+// startKwok starts a kwok for the given number of nodes. It manages those with the annotation. stop kills it.
 func (b *bench) startKwok(ctx context.Context, annotation string, nodes int) (stop func(), err error) {
 	dir, err := os.MkdirTemp("", "proa-bench-kwok-")
 	if err != nil {

@@ -1,7 +1,7 @@
 # Static pods. A replaced pod's actors keep counting their runs, so its main container is main#2.
 #
-# The kubelet reports a removed pod's exit only if it precedes the next housekeeping, which runs every 2 seconds. Static
-# pods therefore take at least that long to stop, so that their last status does not depend on timing.
+# The kubelet reports a removed pod's exit only if it precedes the next housekeeping, which runs every 2 seconds. These
+# pods sleep at least that long after SIGTERM, so that their last status does not depend on timing.
 - name: static
   static: true
   metadata: {labels: {app: a}, annotations: {note: b}}
