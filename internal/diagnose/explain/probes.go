@@ -34,7 +34,7 @@ func (a *Report) unready() (out []Finding) {
 		f, failed := probed(s, kind, probe, a.Explanation)
 		// A startup probe is expected to fail until the node stops the container.
 		if kind == "Readiness" && (failed || a.Explanation == nil) && a.Pod.DeletionTimestamp == nil {
-			f.Severity = After(a.readinessGrace(c), s.State.Running.StartedAt.Time, a.Now, Error)
+			f.Severity = After(a.readinessGrace(c, f.Because), s.State.Running.StartedAt.Time, a.Now, Error)
 		}
 		if failed {
 			a.explainProbe(&f, c, probe)
@@ -45,10 +45,14 @@ func (a *Report) unready() (out []Finding) {
 }
 
 // readinessGrace returns how long a container may fail its readiness probe after it starts. One that has opened no
-// port yet may be a slow starter, and gets all the attempts of its failureThreshold.
-func (a *Report) readinessGrace(c *v1.Container) time.Duration {
+// port yet may be a slow starter, and gets all the attempts of its failureThreshold. So does one that has opened the
+// probe's port since the last attempt.
+func (a *Report) readinessGrace(c *v1.Container, failure string) time.Duration {
 	probe, attempts := c.ReadinessProbe, int64(1)
-	if _, networked := probePort(probe); networked && len(a.ownSockets(c)) == 0 {
+	port, networked := probePort(probe)
+	_, closed := CheckPort(a.Listeners, v1.ProtocolTCP, ResolvePort(port, v1.ProtocolTCP, *c), "")
+	refused := strings.Contains(failure, "connection refused") || strings.Contains(failure, "failed to connect service")
+	if networked && (len(a.ownSockets(c)) == 0 || refused && !closed) {
 		attempts = max(int64(probe.FailureThreshold), 1)
 	}
 	return saturate.Seconds(int64(probe.InitialDelaySeconds) + attempts*int64(probe.PeriodSeconds) + int64(Patience/time.Second))
