@@ -95,7 +95,8 @@ func (s *system) electScheduler(ctx context.Context, components *errgroup.Group)
 	}
 	s.controlPlane.api.get().Handle(leader.ResourceMetricsPath, s.controlPlane.scheduler.ResourceMetrics())
 	return s.elect(ctx, components, kubeclient.Scheduler, func(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
-		return s.controlPlane.scheduler.Start(ctx, s.controlPlane.api.get().ComponentConfig(identity.Scheduler()), profiles, shared, components)
+		server := s.controlPlane.api.get()
+		return s.controlPlane.scheduler.Start(ctx, server.ComponentConfig(identity.Scheduler()), server.API(), profiles, shared, components)
 	})
 }
 

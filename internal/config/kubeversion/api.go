@@ -17,13 +17,16 @@ type API struct {
 func (a API) Minor() Minor { return cmp.Or(a.minor, Latest) }
 
 // IsDefault reports whether no row of the table changes anything.
-func (a API) IsDefault() bool { return a.Minor() == Latest && len(a.beta)+len(a.off) == 0 }
+func (a API) IsDefault() bool { return a.Minor() == Latest && len(a.beta)+len(a.gates)+len(a.off) == 0 }
 
 // Enabled reports whether a feature is on. A removed gate keeps its last state.
 func (a API) Enabled(gate string) bool {
 	f, _ := lookup(Gate, gate)
 	return f.on != 0 && f.on <= a.Minor() && !slices.Contains(a.off, gate) || slices.Contains(a.gates, gate)
 }
+
+// FractionalCapacity reports whether the request policies of devices count in milli-units. Otherwise they round up to integers.
+func (a API) FractionalCapacity() bool { return a.Enabled("DRAFractionalCapacityRange") }
 
 // ExtraGates returns the gates that are on against the version's default.
 func (a API) ExtraGates() []string { return slices.Clone(a.gates) }

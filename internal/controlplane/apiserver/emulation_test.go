@@ -183,3 +183,20 @@ func TestGateDoesNotRequireAFieldOfALaterVersion(t *testing.T) {
 	s := startEmulating(t, &kubeversion.Selection{Version: "1.35", FeatureGates: []string{"VolumeLimitScaling=true"}})
 	s.expect("POST /apis/storage.k8s.io/v1/csidrivers", `{"metadata": {"name": "d"}}`, "201 ", "preventPodSchedulingIfMissing")
 }
+
+func TestFractionalCapacityFollowsItsGate(t *testing.T) {
+	const path = " /apis/resource.k8s.io/v1/resourceslices"
+	slice := func(policy string) string {
+		return `{"metadata": {"name": "s"}, "spec": {"driver": "a.b", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
+"devices": [{"name": "d", "allowMultipleAllocations": true, "capacity": {"m": {"value": "4", "requestPolicy": ` + policy + `}}}]}}`
+	}
+	selection := kubeversion.Selection{FeatureGates: []string{"DRAFractionalCapacityRange=true"}}
+	s := startEmulating(t, &selection)
+	s.expect("POST"+path, slice(`{"default": "100m", "validValues": ["100m", "200m"]}`), "201 ")
+	s.expect("PUT"+path+"/s", slice(`{"default": "1200m", "validRange": {"min": "1", "step": "500m"}}`), "not a multiple")
+
+	selection = kubeversion.Selection{}
+	s.Restart(t)
+	s.expect("PATCH"+path+"/s", `{"spec": {"pool": {"generation": 2}}}`, `"validValues":["100m","200m"]`)
+	s.expect("PUT"+path+"/s", slice(`{"default": "100m", "validValues": ["100m", "300m"]}`), "Duplicate value")
+}

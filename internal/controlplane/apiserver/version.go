@@ -11,6 +11,7 @@ import (
 	apiversion "k8s.io/apimachinery/pkg/version"
 	"k8s.io/component-base/compatibility"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -54,3 +55,6 @@ func (s *Server) raiseNodeVersions(ctx context.Context) {
 		}
 	}
 }
+
+// API returns the Kubernetes version and feature gates that are served.
+func (s *Server) API() kubeversion.API { return s.config.API }

@@ -10,6 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -87,6 +90,32 @@ func TestDevicesAreAllocated(t *testing.T) {
 	c.eventually("a new device is used", func() bool { return c.pod("late").Spec.NodeName == "plain" })
 	if got := c.claim("second").Allocation.Devices.Results[0].Device; got != "large" {
 		t.Errorf("device %s", got)
+	}
+}
+
+func TestCapacityIsRoundedUpUnlessFractionsAreEnabled(t *testing.T) {
+	for enabled, want := range map[string]string{"false": "2", "true": "1500m"} {
+		t.Run(enabled, func(t *testing.T) {
+			t.Parallel()
+			served, err := kubeversion.Selection{FeatureGates: []string{"DRAFractionalCapacityRange=" + enabled}}.Resolve()
+			c := newCluster(t, apitest.Start(t, func(c *apiserver.Config) { c.API = served }))
+			c.must(err)
+			create := func(path, spec string) {
+				c.must(c.Client.ResourceV1().RESTClient().Post().Suffix(path).SetHeader("Content-Type", "application/yaml").
+					Body([]byte("metadata: {name: gpu}\nspec: " + spec)).Do(t.Context()).Error())
+			}
+			create("deviceclasses", "{}")
+			create("resourceslices", `{driver: a.b, allNodes: true, pool: {name: p, resourceSliceCount: 1}, devices: [{name: d, allowMultipleAllocations: true,
+  capacity: {cores: {value: 4, requestPolicy: {default: 1, validRange: {min: 1, step: 500m}}}}}]}`)
+			create("namespaces/default/resourceclaims", "{devices: {requests: [{name: r, exactly: {deviceClassName: gpu, capacity: {requests: {cores: 1200m}}}}]}}")
+			c.runScheduler()
+			c.addNode("node", "4")
+			c.addPod("pod", "1", using("gpu"))
+			c.eventuallyOn("pod", "node")
+			if got := c.claim("gpu").Allocation.Devices.Results[0].ConsumedCapacity["cores"]; got.String() != want {
+				t.Errorf("consumed %s, want %s", &got, want)
+			}
+		})
 	}
 }
 

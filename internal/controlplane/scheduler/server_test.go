@@ -41,14 +41,18 @@ func startServer(t testing.TB, change ...func(*scheduler.Config)) cluster {
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel()
 	}
-	s := apitest.Start(t)
+	return newCluster(t, apitest.Start(t), change...)
+}
+
+func newCluster(t testing.TB, s *apitest.Server, change ...func(*scheduler.Config)) cluster {
+	t.Helper()
 	c := cluster{Server: s, t: t}
 	_, err := s.Client.CoreV1().ServiceAccounts(ns).Create(t.Context(), &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
 	c.must(err)
 	ctx := t.Context()
 	events := eventsink.NewSeriesWriter(ctx, s.Client.EventsV1())
 	factory := s.Server.Informers()
-	allocator, err := devices.New(ctx, s.Client, factory)
+	allocator, err := devices.New(ctx, s.Client, factory, s.Server.API())
 	c.must(err)
 	binder, err := volumes.New(s.Client, factory)
 	c.must(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/resourceapi"
 	"github.com/proa-project/proa/internal/kube/identity"
 )
 
@@ -26,6 +27,9 @@ func (e *Emulator) Resources(latest []resource.Resource) []resource.Resource {
 	for i := range all {
 		r := &all[i]
 		r.Subresources = maps.Clone(r.Subresources)
+		if r.Kind == "ResourceSlice" && e.api.FractionalCapacity() {
+			resourceapi.AllowFractions(r)
+		}
 		for _, f := range missing {
 			rules[f.Subject](r)
 		}

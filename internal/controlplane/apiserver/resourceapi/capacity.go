@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"strconv"
 
 	resourcev1 "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -16,7 +17,7 @@ const maxValues = 10
 
 // checkCapacity validates a capacity. Only devices that several claims may share can
 // have a request policy.
-func checkCapacity(path *field.Path, capacity resourcev1.DeviceCapacity, shared bool) field.ErrorList {
+func (v sliceValidator) checkCapacity(path *field.Path, capacity resourcev1.DeviceCapacity, shared bool) field.ErrorList {
 	path, policy := path.Child("requestPolicy"), capacity.RequestPolicy
 	switch {
 	case policy == nil:
@@ -28,16 +29,16 @@ func checkCapacity(path *field.Path, capacity resourcev1.DeviceCapacity, shared 
 	case len(policy.ValidValues) > 0 && policy.Default == nil:
 		return field.ErrorList{field.Required(path.Child("default"), "required when validValues is defined")}
 	case len(policy.ValidValues) > 0:
-		return checkValues(path.Child("validValues"), *policy.Default, capacity.Value, policy.ValidValues)
+		return v.checkValues(path.Child("validValues"), *policy.Default, capacity.Value, policy.ValidValues)
 	case policy.ValidRange != nil && policy.Default == nil:
 		return field.ErrorList{field.Required(path.Child("default"), "required when validRange is defined")}
 	case policy.ValidRange != nil:
-		return checkRange(path.Child("validRange"), *policy.Default, capacity.Value, *policy.ValidRange)
+		return v.checkRange(path.Child("validRange"), *policy.Default, capacity.Value, *policy.ValidRange)
 	}
 	return nil
 }
 
-func checkValues(path *field.Path, chosen, most resource.Quantity, values []resource.Quantity) field.ErrorList {
+func (v sliceValidator) checkValues(path *field.Path, chosen, most resource.Quantity, values []resource.Quantity) field.ErrorList {
 	var errs field.ErrorList
 	found := false
 	for i, value := range values {
@@ -46,8 +47,13 @@ func checkValues(path *field.Path, chosen, most resource.Quantity, values []reso
 		}
 		found = found || value.Cmp(chosen) == 0
 	}
-	exact := func(q resource.Quantity) string { return q.AsDec().String() }
-	errs = append(errs, checkSet(path, values, maxValues, exact,
+	key := func(q resource.Quantity) string {
+		if v.fractions {
+			return q.AsDec().String()
+		}
+		return strconv.FormatInt(q.Value(), 10)
+	}
+	errs = append(errs, checkSet(path, values, maxValues, key,
 		func(path *field.Path, value resource.Quantity) field.ErrorList {
 			if value.Cmp(most) > 0 {
 				return field.ErrorList{field.Invalid(path, value.String(), "option is larger than capacity value: "+most.String())}
@@ -60,7 +66,7 @@ func checkValues(path *field.Path, chosen, most resource.Quantity, values []reso
 	return errs
 }
 
-func checkRange(path *field.Path, chosen, most resource.Quantity, r resourcev1.CapacityRequestPolicyRange) field.ErrorList {
+func (v sliceValidator) checkRange(path *field.Path, chosen, most resource.Quantity, r resourcev1.CapacityRequestPolicyRange) field.ErrorList {
 	if r.Min == nil {
 		return field.ErrorList{field.Required(path.Child("min"), "required when validRange is defined")}
 	}
@@ -77,12 +83,12 @@ func checkRange(path *field.Path, chosen, most resource.Quantity, r resourcev1.C
 		ordered("max", *r.Max, *r.Max, most, "max is larger than capacity value", most)
 		ordered("default", chosen, chosen, *r.Max, "default is more than max", *r.Max)
 	}
-	return append(errs, checkStep(path, chosen, most, r)...)
+	return append(errs, v.checkStep(path, chosen, most, r)...)
 }
 
 // checkStep validates the step of a capacity request policy's validRange. Like the device allocator, it uses
-// milli-units if any quantity is fractional, and integers otherwise.
-func checkStep(path *field.Path, chosen, most resource.Quantity, r resourcev1.CapacityRequestPolicyRange) field.ErrorList {
+// milli-units if fractions are allowed and any quantity has one, and integers otherwise.
+func (v sliceValidator) checkStep(path *field.Path, chosen, most resource.Quantity, r resourcev1.CapacityRequestPolicyRange) field.ErrorList {
 	step := path.Child("step")
 	named := []struct {
 		name string
@@ -90,7 +96,7 @@ func checkStep(path *field.Path, chosen, most resource.Quantity, r resourcev1.Ca
 	}{{"default", &chosen}, {"min", r.Min}, {"max", r.Max}, {"step", r.Step}}
 	fraction := false
 	for _, n := range named {
-		fraction = fraction || n.q != nil && fractional(*n.q)
+		fraction = fraction || v.fractions && n.q != nil && fractional(*n.q)
 	}
 	var errs, wide field.ErrorList
 	for _, n := range named {

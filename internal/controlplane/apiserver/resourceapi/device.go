@@ -17,7 +17,7 @@ import (
 )
 
 // checkDevice validates one device of a ResourceSlice. Unchanged capacity and taints are not validated again.
-func checkDevice(path *field.Path, d resourcev1.Device, stored *resourcev1.Device, ownNodes bool) field.ErrorList {
+func (v sliceValidator) checkDevice(path *field.Path, d resourcev1.Device, stored *resourcev1.Device, ownNodes bool) field.ErrorList {
 	errs := meta.DNSLabel(path.Child("name"), d.Name)
 	if n := len(d.Attributes) + len(d.Capacity); n > resourcev1.ResourceSliceMaxAttributesAndCapacitiesPerDevice {
 		errs = append(errs, field.Invalid(path, n, fmt.Sprintf("the total number of attributes and capacities must not exceed %d",
@@ -34,7 +34,7 @@ func checkDevice(path *field.Path, d resourcev1.Device, stored *resourcev1.Devic
 	if stored == nil || !equality.Semantic.DeepEqual(stored.Capacity, d.Capacity) {
 		for _, name := range meta.Sorted(d.Capacity) {
 			errs = append(errs, checkQualified(path.Child("capacity"), name)...)
-			errs = append(errs, checkCapacity(path.Child("capacity").Key(string(name)), d.Capacity[name], meta.Deref(d.AllowMultipleAllocations, false))...)
+			errs = append(errs, v.checkCapacity(path.Child("capacity").Key(string(name)), d.Capacity[name], meta.Deref(d.AllowMultipleAllocations, false))...)
 		}
 	}
 	if stored == nil || !equality.Semantic.DeepEqual(stored.Taints, d.Taints) {

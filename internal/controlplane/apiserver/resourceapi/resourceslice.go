@@ -32,13 +32,13 @@ func resourceSlices() resource.Resource {
 			setTaintTimes(ctx, obj.(*resourcev1.ResourceSlice))
 			dropDisabledSliceFields(obj.(*resourcev1.ResourceSlice), &resourcev1.ResourceSlice{})
 		},
-		Check: meta.Check(func(s *resourcev1.ResourceSlice) field.ErrorList { return checkSlice(s, nil) }),
+		Check: meta.Check(sliceValidator{}.checkNew),
 		Warn:  meta.Warn(warnSlice),
 		Update: resource.Update{
 			PrepareUpdate: func(ctx context.Context, obj, old runtime.Object) {
 				prepareSliceUpdate(ctx, obj.(*resourcev1.ResourceSlice), old.(*resourcev1.ResourceSlice))
 			},
-			CheckUpdate:   meta.CheckUpdate(checkSliceUpdate),
+			CheckUpdate:   meta.CheckUpdate(sliceValidator{}.checkUpdate),
 			WarnUpdate:    meta.WarnUpdate(func(s, _ *resourcev1.ResourceSlice) []string { return warnSlice(s) }),
 			Unconditional: true,
 		},
@@ -135,17 +135,30 @@ func sliceFields(s *resourcev1.ResourceSlice) fields.Set {
 	}
 }
 
-func checkSliceUpdate(s, old *resourcev1.ResourceSlice) field.ErrorList {
+// sliceValidator validates ResourceSlices.
+type sliceValidator struct {
+	fractions bool // request policies are not rounded up to integers
+}
+
+// AllowFractions applies the feature gate DRAFractionalCapacityRange to the definition of ResourceSlices.
+func AllowFractions(r *resource.Resource) {
+	v := sliceValidator{fractions: true}
+	r.Check, r.CheckUpdate = meta.Check(v.checkNew), meta.CheckUpdate(v.checkUpdate)
+}
+
+func (v sliceValidator) checkNew(s *resourcev1.ResourceSlice) field.ErrorList { return v.check(s, nil) }
+
+func (v sliceValidator) checkUpdate(s, old *resourcev1.ResourceSlice) field.ErrorList {
 	path := field.NewPath("spec")
 	return meta.Join(
-		checkSlice(s, old),
+		v.check(s, old),
 		meta.Unchanged(path.Child("pool", "name"), s.Spec.Pool.Name, old.Spec.Pool.Name),
 		meta.Unchanged(path.Child("driver"), s.Spec.Driver, old.Spec.Driver),
 		meta.Unchanged(path.Child("nodeName"), s.Spec.NodeName, old.Spec.NodeName),
 	)
 }
 
-func checkSlice(s, old *resourcev1.ResourceSlice) field.ErrorList {
+func (v sliceValidator) check(s, old *resourcev1.ResourceSlice) field.ErrorList {
 	path, spec := field.NewPath("spec"), &s.Spec
 	errs := meta.Join(
 		meta.DriverName(path.Child("driver"), spec.Driver),
@@ -165,7 +178,7 @@ func checkSlice(s, old *resourcev1.ResourceSlice) field.ErrorList {
 		checkSet(path.Child("devices"), spec.Devices, maxDevices(spec),
 			func(d resourcev1.Device) string { return d.Name },
 			func(path *field.Path, d resourcev1.Device) field.ErrorList {
-				return checkDevice(path, d, stored[d.Name], meta.Deref(spec.PerDeviceNodeSelection, false))
+				return v.checkDevice(path, d, stored[d.Name], meta.Deref(spec.PerDeviceNodeSelection, false))
 			}),
 		checkSet(path.Child("sharedCounters"), spec.SharedCounters, resourcev1.ResourceSliceMaxCounterSets,
 			func(c resourcev1.CounterSet) string { return c.Name },

@@ -23,16 +23,17 @@ import (
 	"k8s.io/dynamic-resource-allocation/resourceslice/tracker"
 	"k8s.io/dynamic-resource-allocation/structured"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/assumed"
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// features are the DRA features that Kubernetes v1.37 enables by default.
-var features = structured.Features{
+// defaultFeatures are the DRA features that Kubernetes v1.37 enables by default.
+var defaultFeatures = structured.Features{
 	AdminAccess: true, PrioritizedList: true, PartitionableDevices: true, DeviceTaints: true,
-	DeviceBindingAndStatus: true, ConsumableCapacity: true, FractionalCapacityRange: true,
+	DeviceBindingAndStatus: true, ConsumableCapacity: true,
 }
 
 // compiledSelectors is the size of the compiled CEL selector cache, as in kube-scheduler.
@@ -43,6 +44,7 @@ const compiledSelectors = 10
 type Binder struct {
 	scheduler.ChangeNotifier // signals waiters when any dynamic resource allocation object changes
 	client                   kubernetes.Interface
+	features                 structured.Features
 	claims                   resourcelisters.ResourceClaimLister
 	classes                  classes
 	slices                   *tracker.Tracker
@@ -59,7 +61,7 @@ var _ scheduler.Claims = (*Binder)(nil)
 
 // New returns a Binder that works until ctx is canceled. It registers event handlers, so it must be called before
 // the informers start.
-func New(ctx context.Context, client kubernetes.Interface, factory informer.Factory) (*Binder, error) {
+func New(ctx context.Context, client kubernetes.Interface, factory informer.Factory, served kubeversion.API) (*Binder, error) {
 	slices, err := tracker.StartTracker(ctx, tracker.Options{
 		EnableDeviceTaintRules: true, EnableConsumableCapacity: true, KubeClient: client,
 		SliceInformer: resourceinformers.ToTypedResourceSliceInformer(informer.ResourceSlices(factory)),
@@ -71,8 +73,9 @@ func New(ctx context.Context, client kubernetes.Interface, factory informer.Fact
 	b := &Binder{
 		client: client, claims: informer.ResourceClaims(factory).Lister(), classes: classes{informer.DeviceClasses(factory).Lister()}, slices: slices,
 		selectors: cel.NewCache(compiledSelectors, cel.Features{EnableConsumableCapacity: true}),
-		allocated: newAllocated(), inFlight: map[types.UID]bool{},
+		allocated: newAllocated(), inFlight: map[types.UID]bool{}, features: defaultFeatures,
 	}
+	b.features.FractionalCapacityRange = served.FractionalCapacity()
 	anyChange := cache.ResourceEventHandlerFuncs{
 		AddFunc: func(any) { b.Notify() }, UpdateFunc: func(any, any) { b.Notify() }, DeleteFunc: func(any) { b.Notify() },
 	}

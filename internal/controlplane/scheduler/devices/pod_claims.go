@@ -100,7 +100,7 @@ func (p *podClaims) prepare() (err error) {
 	if len(p.free) == 0 && len(p.extended) == 0 {
 		return nil
 	}
-	p.allocator, err = structured.NewAllocator(context.Background(), features, p.inUse, p.classes, p.published, p.Binder.selectors)
+	p.allocator, err = structured.NewAllocator(context.Background(), p.features, p.inUse, p.classes, p.published, p.Binder.selectors)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
@@ -20,7 +21,7 @@ import (
 )
 
 // Start creates a scheduler and runs it until ctx, which spans one leadership term, is cancelled.
-func (p *Scheduler) Start(ctx context.Context, api *rest.Config, profiles *profile.Set, shared informer.Factory, components *errgroup.Group) error {
+func (p *Scheduler) Start(ctx context.Context, api *rest.Config, served kubeversion.API, profiles *profile.Set, shared informer.Factory, components *errgroup.Group) error {
 	client, err := kubernetes.NewForConfig(kubeclient.Named(kubeclient.Scheduler, api))
 	if err != nil {
 		return err
@@ -29,7 +30,7 @@ func (p *Scheduler) Start(ctx context.Context, api *rest.Config, profiles *profi
 	if err != nil {
 		return err
 	}
-	allocator, err := devices.New(ctx, client, shared)
+	allocator, err := devices.New(ctx, client, shared, served)
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,30 @@
         nodeName: m
         pool: {name: p, resourceSliceCount: 1}
         devices: [{name: d, allowMultipleAllocations: true, capacity: {m: {value: "1", requestPolicy: {default: "1"}}}}]
+- name: capacity values are rounded up
+  version: "1.37"
+  want: ^422 .*Duplicate value
+  requests:
+  - send: POST /apis/resource.k8s.io/v1/resourceslices?dryRun=All
+    body:
+      metadata: {name: fractions}
+      spec:
+        driver: a.b
+        nodeName: m
+        pool: {name: p, resourceSliceCount: 1}
+        devices: [{name: d, allowMultipleAllocations: true, capacity: {m: {value: "4", requestPolicy: {default: 100m, validValues: [100m, 200m]}}}}]
+- name: capacity steps are rounded up
+  version: "1.37"
+  want: ^201
+  requests:
+  - send: POST /apis/resource.k8s.io/v1/resourceslices?dryRun=All
+    body:
+      metadata: {name: fractions}
+      spec:
+        driver: a.b
+        nodeName: m
+        pool: {name: p, resourceSliceCount: 1}
+        devices: [{name: d, allowMultipleAllocations: true, capacity: {m: {value: "4", requestPolicy: {default: 1200m, validRange: {min: "1", step: 500m}}}}}]
 - name: unknown fields in a map
   version: "1.35"
   want: ^400 .*attributes.a.bools
