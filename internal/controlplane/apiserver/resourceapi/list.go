@@ -2,6 +2,7 @@ package resourceapi
 
 import (
 	resourcev1 "k8s.io/api/resource/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
@@ -31,17 +32,18 @@ func checkSet[T any, K comparable](path *field.Path, list []T, limit int, key fu
 	for i, entry := range list {
 		k := key(entry)
 		if seen.Has(k) {
-			errs = append(errs, field.Duplicate(path.Index(i), shortForm(entry)))
+			errs = append(errs, field.Duplicate(path.Index(i), shortForm(entry, k)))
 		}
 		seen.Insert(k)
 	}
 	return errs
 }
 
-// shortForm returns the value to show in an error. Devices are large, so only their name is shown.
-func shortForm(entry any) any {
-	if device, ok := entry.(resourcev1.Device); ok {
-		return device.Name
+// shortForm returns the value to show in an error. As upstream, that is the key of a device or quantity.
+func shortForm(entry, key any) any {
+	switch entry.(type) {
+	case resourcev1.Device, resource.Quantity:
+		return key
 	}
 	return entry
 }

@@ -47,7 +47,7 @@
         devices: [{name: d, allowMultipleAllocations: true, capacity: {m: {value: "1", requestPolicy: {default: "1"}}}}]
 - name: capacity values are rounded up
   version: "1.37"
-  want: ^422 .*Duplicate value
+  want: '^422 .*Duplicate value: ..1."'
   requests:
   - send: POST /apis/resource.k8s.io/v1/resourceslices?dryRun=All
     body:
