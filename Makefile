@@ -107,7 +107,7 @@ machine-test-selinux:
 
 machine-test-arm64: release
 	@hack/setup.sh test arm64-vm
-	go run ./test/machine -suite arm64 -cpus 1 -proa dist/arm64/proa
+	go run ./test/machine -suite arm64 -proa dist/arm64/proa
 
 KERNEL_SHARDS := $(addprefix kernel-test-,cluster node resources pod-resize pods go container)
 kernel-test-cluster:    PART = ^(cluster|labelled|critest|e2e)
@@ -290,7 +290,7 @@ driver-test: setup bin/proa-image.tar ## test the Docker driver against remote D
 # The client on this host, and Docker in a VM.
 machine-test-driver: setup bin/proa-image.tar
 	@hack/setup.sh test dockerd
-	go run ./test/machine -suite driver -cpus 1
+	go run ./test/machine -suite driver
 
 clean: ## remove what was built
 	rm -rf bin dist

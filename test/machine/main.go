@@ -29,7 +29,7 @@ func main() {
 	flag.StringVar(&o.proa, "proa", "bin", "path to the package, release binary or `make build` output directory to install")
 	flag.StringVar(&o.part, "part", "", "run only the parts whose names match this regular expression")
 	flag.StringVar(&o.image, "image", "", "path to a release's container image archive to test with Docker")
-	flag.IntVar(&o.size.cpus, "cpus", 2, "number of virtual CPUs")
+	flag.IntVar(&o.size.cpus, "cpus", 2, "number of virtual CPUs with KVM; an emulated VM has one")
 	flag.IntVar(&o.size.memoryMiB, "memory", 4096, "VM memory in MiB")
 	flag.BoolVar(&o.keep, "keep", false, "keep the VM running after the checks, until interrupted")
 	flag.BoolVar(&o.rerun, "rerun", false, "run only the parts of the kernel suite that have not passed")
@@ -83,7 +83,7 @@ func run(ctx context.Context, o options) (err error) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := p.run(s); err != nil {
+		if err := errors.Join(p.run(s), m.crash()); err != nil {
 			s.failed++
 			fmt.Printf("FAIL %s: %v\n", p.name, err)
 			break

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"regexp"
 	"runtime"
 )
 
@@ -43,21 +45,42 @@ func systemNamed(name string) (system, error) {
 }
 
 // emulator returns the QEMU binary, and the arguments that depend on the system.
-func (s system) emulator() (binary string, args []string) {
-	accel := emulation
-	if s.arch == runtime.GOARCH {
-		accel = accelerator()
+//
+// An emulated VM has one CPU. While the kernel patches its own code, as it does at boot and for the first CPU limit, a
+// second one can run a breakpoint that has already been removed, and the kernel panics with "Oops: int3".
+func (s system) emulator(cpus int) (binary string, args []string) {
+	emulated := s.arch != runtime.GOARCH || !hasKVM()
+	args = []string{"-accel", "kvm", "-smp", fmt.Sprint(cpus)}
+	if emulated {
+		args = []string{"-accel", "tcg,thread=single", "-smp", "1"}
 	}
 	if s.arch == "arm64" { // CPU models newer than Cortex-A72 have pointer authentication, which is very slow to emulate
-		return "qemu-system-aarch64", []string{"-accel", accel, "-machine", "virt", "-cpu", "cortex-a72"}
+		return "qemu-system-aarch64", append(args, "-machine", "virt", "-cpu", "cortex-a72")
 	}
 	if s.hostsSuites {
-		args = []string{"-virtfs", "local,path=.,mount_tag=checkout,security_model=none,readonly=on"}
-		if accel == emulation {
+		args = append(args, "-virtfs", "local,path=.,mount_tag=checkout,security_model=none,readonly=on")
+		if emulated {
 			// The guest's clock advances by 2 ns per instruction, so all timeouts scale with the speed of the emulation.
-			accel, args = "tcg,thread=single", append(args, "-icount", "shift=1")
+			args = append(args, "-icount", "shift=1")
 		}
 	}
 	// On CPU models newer than Nehalem, the guest copies memory with instructions that QEMU emulates byte by byte.
-	return "qemu-system-x86_64", append(args, "-accel", accel, "-cpu", "Nehalem")
+	return "qemu-system-x86_64", append(args, "-cpu", "Nehalem")
 }
+
+// hasKVM reports whether the CPU supports hardware virtualization and /dev/kvm is accessible. Some clouds offer an
+// emulated /dev/kvm, which hangs with kernels like Debian's.
+func hasKVM() bool {
+	processor, err := os.ReadFile("/proc/cpuinfo")
+	if err != nil || !hasVirtualization.Match(processor) {
+		return false
+	}
+	kvm, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	kvm.Close()
+	return true
+}
+
+var hasVirtualization = regexp.MustCompile(`(?m)^flags\s*:.*\b(vmx|svm)\b`)

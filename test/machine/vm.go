@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -61,24 +60,8 @@ func boot(ctx context.Context, i image, size size) (*vm, error) {
 	return m, nil
 }
 
-// powerOn boots the machine and returns once SSH responds. While the kernel patches its own code during the boot, an
-// emulated processor sometimes runs a breakpoint that the other one has already removed. After that panic the machine
-// is booted again.
+// powerOn starts the VM and returns once SSH responds. QEMU exits when the VM reboots or its kernel panics.
 func (m *vm) powerOn(ctx context.Context) error {
-	const attempts = 3
-	for attempt := 1; ; attempt++ {
-		err := m.startQEMU(ctx)
-		if attempt == attempts || !errors.Is(err, errEndedInBoot) || !strings.Contains(m.console(), "int3: ") {
-			return err
-		}
-		fmt.Println("the guest kernel hit a stale breakpoint during boot; retrying")
-	}
-}
-
-var errEndedInBoot = errors.New("the VM exited during boot")
-
-// startQEMU starts the VM and returns once SSH responds. QEMU exits when the VM reboots or its kernel panics.
-func (m *vm) startQEMU(ctx context.Context) error {
 	port, err := freePort()
 	if err != nil {
 		return err
@@ -87,8 +70,8 @@ func (m *vm) startQEMU(ctx context.Context) error {
 	if err := os.WriteFile(m.file("ssh"), []byte(config), 0o600); err != nil {
 		return err
 	}
-	binary, processor := m.image.system.emulator()
-	qemu := exec.Command(binary, append(processor, "-smp", fmt.Sprint(m.size.cpus), "-m", fmt.Sprint(m.size.memoryMiB), "-no-reboot",
+	binary, processor := m.image.system.emulator(m.size.cpus)
+	qemu := exec.Command(binary, append(processor, "-m", fmt.Sprint(m.size.memoryMiB), "-no-reboot",
 		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw net.ifnames=0 panic=1 mitigations=off "+m.image.system.kernelArgs,
 		"-drive", "file="+m.file("disk")+",format=raw,if=virtio,cache=unsafe",
 		"-device", "virtio-rng-pci", "-device", "virtio-net-pci,netdev=net,romfile=",
@@ -106,25 +89,6 @@ func (m *vm) startQEMU(ctx context.Context) error {
 	}()
 	return m.awaitSSH(ctx)
 }
-
-const emulation = "tcg,thread=multi"
-
-// accelerator returns KVM if the CPU supports hardware virtualization, and otherwise emulation. Some clouds offer an
-// emulated /dev/kvm, which hangs with kernels like Debian's.
-func accelerator() string {
-	processor, err := os.ReadFile("/proc/cpuinfo")
-	if err != nil || !hasVirtualization.Match(processor) {
-		return emulation
-	}
-	kvm, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
-	if err != nil {
-		return emulation
-	}
-	kvm.Close()
-	return "kvm"
-}
-
-var hasVirtualization = regexp.MustCompile(`(?m)^flags\s*:.*\b(vmx|svm)\b`)
 
 func freePort() (int, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -147,7 +111,7 @@ func (m *vm) awaitSSH(ctx context.Context) error {
 		}
 		select {
 		case <-m.ended:
-			return m.withConsole(errEndedInBoot)
+			return m.withConsole(errors.New("the VM exited during boot"))
 		case <-ctx.Done():
 			return m.withConsole(fmt.Errorf("wait for the VM to boot: %w", ctx.Err()))
 		case <-time.After(time.Second):
@@ -164,6 +128,16 @@ func (m *vm) console() string {
 // withConsole adds the last lines of the console to an error.
 func (m *vm) withConsole(err error) error {
 	return fmt.Errorf("%w; console output:\n%s", err, indent(lastLines(m.console(), 40)))
+}
+
+// crash returns an error with the end of the console if QEMU has exited, as it does after a kernel panic.
+func (m *vm) crash() error {
+	select {
+	case <-m.ended:
+		return m.withConsole(fmt.Errorf("QEMU exited unexpectedly: %s", m.qemu.ProcessState))
+	default:
+		return nil
+	}
 }
 
 // run runs a script as the VM's user and returns its combined output.
