@@ -59,7 +59,7 @@ type pendingStatus struct {
 	unsent      bool         // status is newer than what was sent
 	unsentSince time.Time    // when unsent became true
 	lastSent    time.Time    // time of the last successful patch
-	sent        v1.PodStatus // the last status that was sent
+	sent        v1.PodStatus // the last status that was sent or needed no patch; at first, the object's
 	sentVersion string       // resource version returned by the last patch
 	// final is true if the Pod is about to be deleted. Urgent status changes (see isUrgent) are then sent immediately,
 	// and other changes are dropped.
@@ -84,7 +84,7 @@ func (s *StatusManager) Set(object *v1.Pod, status v1.PodStatus, transient bool)
 	defer s.mu.Unlock()
 	p := s.pods[object.UID]
 	if p == nil {
-		p = &pendingStatus{object: object, changed: make(chan struct{}, 1)}
+		p = &pendingStatus{object: object, sent: object.Status, changed: make(chan struct{}, 1)}
 		s.pods[object.UID] = p
 	}
 	if newer(object, p.object) {
@@ -117,9 +117,10 @@ func (p *pendingStatus) alreadySent() bool {
 }
 
 // delay returns how long to hold the status back to merge it with later changes, given the number of other pods with
-// a pending status.
+// a pending status. Only the node's own changes can be urgent: like the kubelet, it does not immediately revert
+// what another client has written, so that this client can read it back.
 func (p *pendingStatus) delay(now time.Time, others int) time.Duration {
-	if !p.transient && isUrgent(&p.object.Status, &p.status) {
+	if !p.transient && isUrgent(&p.object.Status, &p.status) && isUrgent(ownPart(p.sent), ownPart(p.status)) {
 		return 0
 	}
 	until := p.unsentSince.Add(min(mergeWindow+time.Duration(others)*windowPerPod, maxWindow))
@@ -193,9 +194,11 @@ func (s *StatusManager) send(p *pendingStatus) {
 			return err
 		})
 		s.mu.Lock()
+		if err == nil {
+			p.sent = status
+		}
 		if err == nil && resp != nil {
-			p.lastSent, wait = s.clock.Now(), retryInitial
-			p.sent, p.sentVersion = status, resp.ResourceVersion
+			p.lastSent, p.sentVersion, wait = s.clock.Now(), resp.ResourceVersion, retryInitial
 			if newer(resp, p.object) {
 				p.object = resp
 			}

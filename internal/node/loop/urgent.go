@@ -6,6 +6,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/node/podstatus"
 )
 
 // isUrgent reports whether users or controllers may be waiting for this status change: a phase change, a change to a
@@ -21,6 +23,11 @@ func sameStatus(a, b *v1.PodStatus) bool {
 	x, errA := a.Marshal()
 	y, errB := b.Marshal()
 	return errA == nil && errB == nil && bytes.Equal(x, y)
+}
+
+// ownPart returns the status without the conditions and fields that controllers own.
+func ownPart(s v1.PodStatus) *v1.PodStatus {
+	return new(podstatus.Rebase(s, &v1.PodStatus{}))
 }
 
 // urgentPart returns the status without the fields whose changes can wait.

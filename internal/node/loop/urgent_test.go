@@ -3,11 +3,14 @@ package loop
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -157,5 +160,51 @@ func TestWindowGrowsInABurst(t *testing.T) {
 	}
 	if p.status.Phase = v1.PodRunning; p.delay(now, 500) != 0 {
 		t.Error("the status of a running pod waits")
+	}
+}
+
+func TestAnOverwrittenStatusIsRestoredAfterADelay(t *testing.T) {
+	condition := func(c v1.PodConditionType) v1.PodCondition { return v1.PodCondition{Type: c, Status: v1.ConditionTrue} }
+	scheduled, ready, foreign := condition(v1.PodScheduled), condition(v1.PodReady), condition("Test")
+	for name, c := range map[string]struct {
+		before, after []v1.PodCondition // the node's conditions, before and after another client replaces them all
+		wait          time.Duration
+	}{
+		"before the first patch":    {[]v1.PodCondition{scheduled}, []v1.PodCondition{scheduled}, mergeWindow},
+		"after a patch":             {[]v1.PodCondition{ready, scheduled}, []v1.PodCondition{ready, scheduled}, minInterval},
+		"with a change on the node": {[]v1.PodCondition{scheduled}, []v1.PodCondition{ready, scheduled}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				pod := aPod()
+				pod.Status.Conditions = []v1.PodCondition{scheduled}
+				client := fake.NewClientset(pod)
+				s, stop := sender(t, client)
+				defer stop()
+				s.Set(pod, v1.PodStatus{Conditions: c.before}, false)
+				synctest.Wait()
+
+				pod = aPod()
+				pod.Status.Conditions = []v1.PodCondition{foreign}
+				if _, err := client.CoreV1().Pods("ns").UpdateStatus(t.Context(), pod, metav1.UpdateOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				expect := func(when string, want []v1.PodCondition) {
+					synctest.Wait()
+					got, err := client.CoreV1().Pods("ns").Get(t.Context(), "p", metav1.GetOptions{})
+					if err != nil || !slices.Equal(got.Status.Conditions, want) {
+						t.Fatalf("%s: conditions %v, want %v; %v", when, got.Status.Conditions, want, err)
+					}
+				}
+				merged := append([]v1.PodCondition{foreign}, c.after...)
+				s.Set(pod, v1.PodStatus{Conditions: merged}, false)
+				if c.wait > 0 {
+					time.Sleep(c.wait - 1)
+					expect("before the delay ends", pod.Status.Conditions)
+					time.Sleep(1)
+				}
+				expect("after the delay", merged)
+			})
+		})
 	}
 }
