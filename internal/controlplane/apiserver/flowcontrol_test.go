@@ -1,11 +1,17 @@
 package apiserver_test
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
+	v1 "k8s.io/api/core/v1"
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
@@ -59,5 +65,42 @@ func TestFlowSchemaClassifiesRequests(t *testing.T) {
 	})
 	if f, p := classify("somebody"); f == string(schema.UID) || f == "" || p == "" {
 		t.Errorf("another user's request belongs to FlowSchema %q and level %q", f, p)
+	}
+}
+
+// PodTemplates have no watch cache, and ConfigMaps have one.
+func TestAListTakesSeatsInProportionToItsSize(t *testing.T) {
+	s := apitest.Start(t)
+	ctx, core := t.Context(), s.Client.CoreV1()
+	template := v1.PodTemplateSpec{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "i"}}}}
+	for _, name := range []string{"a", "b"} {
+		large := metav1.ObjectMeta{Name: name, Annotations: map[string]string{"a": strings.Repeat("x", 220_000)}}
+		must(core.PodTemplates("default").Create(ctx, &v1.PodTemplate{ObjectMeta: large, Template: template}, metav1.CreateOptions{}))(t)
+		must(core.ConfigMaps("default").Create(ctx, &v1.ConfigMap{ObjectMeta: large}, metav1.CreateOptions{}))(t)
+	}
+	must(core.PodTemplates("default").List(ctx, metav1.ListOptions{}))(t) // sizes are recorded when objects are read
+	metric := func(series string) (value float64) {
+		served := string(must(s.Client.Discovery().RESTClient().Get().AbsPath("/metrics").DoRaw(ctx))(t))
+		_, line, _ := strings.Cut(served, "\n"+series+" ")
+		_, _ = fmt.Sscan(line, &value) // a missing series is 0
+		return value
+	}
+	const seats = `apiserver_flowcontrol_work_estimated_seats_sum{flow_schema="global-default",priority_level="global-default"}`
+	client := must(kubernetes.NewForConfig(s.TLSConfig(t, "somebody")))(t).CoreV1().RESTClient()
+	for _, resource := range []string{"podtemplates", "configmaps"} {
+		// On a slow host, the first measurement precedes the objects, and the second follows a minute later.
+		size := `apiserver_resource_size_estimate_bytes{group="",resource="` + resource + `"}`
+		for deadline := time.Now().Add(2 * time.Minute); metric(size) < 440_000; time.Sleep(time.Second) {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s is %v", size, metric(size))
+			}
+		}
+		before := metric(seats)
+		if err := client.Get().Resource(resource).Do(ctx).Error(); !apierrors.IsForbidden(err) {
+			t.Fatalf("got %v, want a request that passes flow control and then fails authorization", err)
+		}
+		if got := metric(seats) - before; got != 5 {
+			t.Errorf("a list of %s took %v seats, want one for each 100 kB", resource, got)
+		}
 	}
 }

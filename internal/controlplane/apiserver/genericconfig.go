@@ -69,6 +69,7 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	}
 
 	s.addHealthChecks(g)
+	g.StorageObjectCountTracker = s.backend.Stats
 	g.FlowControl, err = s.newFlowControl(g.MaxRequestsInFlight + g.MaxMutatingRequestsInFlight)
 	return g, err
 }

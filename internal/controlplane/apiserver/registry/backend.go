@@ -19,6 +19,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/storagebackend/factory"
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/apiserver/pkg/storage/value/encrypt/identity"
+	"k8s.io/apiserver/pkg/util/flowcontrol/request"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 )
@@ -40,6 +41,8 @@ type Backend struct {
 
 	// Transformer returns the encryption-at-rest transformer of a resource. If nil, values are stored in plaintext.
 	Transformer func(schema.GroupResource) value.Transformer
+	// Stats has the number and size of each resource's objects, from which API Priority and Fairness estimates the cost of a list.
+	Stats request.StorageObjectCountTracker
 
 	mu      sync.Mutex
 	cachers []*cacher.Cacher
@@ -59,6 +62,7 @@ func NewBackend(client *clientv3.Client) *Backend {
 		client:     client,
 		compactor:  etcd3.NewCompactor(client, compactInterval, clock.RealClock{}, func() {}),
 		leases:     etcd3.NewDefaultLeaseManagerConfig(),
+		Stats:      request.NewStorageObjectCountTracker(),
 		unreadable: make(chan *UnreadableError, 1),
 	}
 }
@@ -122,13 +126,13 @@ func (b *Backend) Options(gr schema.GroupResource, key string, codec runtime.Cod
 	}
 	o := generic.RESTOptions{
 		StorageConfig:           &c,
-		Decorator:               b.uncached,
+		Decorator:               b.measured(b.uncached),
 		EnableGarbageCollection: true,
 		DeleteCollectionWorkers: 4,
 		ResourcePrefix:          key,
 	}
 	if cached {
-		o.Decorator = b.cached(cachedStream, b.addCacher)
+		o.Decorator = b.measured(b.cached(cachedStream, b.addCacher))
 	}
 	return o
 }
@@ -136,7 +140,7 @@ func (b *Backend) Options(gr schema.GroupResource, key string, codec runtime.Cod
 // CustomOptions returns the storage options of a custom resource under key. Its storage is created on first use.
 func (b *Backend) CustomOptions(gr schema.GroupResource, key string) generic.RESTOptions {
 	o := b.Options(gr, key, unstructured.UnstructuredJSONScheme, nil, false)
-	o.Decorator = b.cached(cachedStream+" "+gr.String(), fill)
+	o.Decorator = b.measured(b.cached(cachedStream+" "+gr.String(), fill))
 	return o
 }
 
@@ -145,6 +149,9 @@ var _ generic.StorageDecorator = (*Backend)(nil).uncached
 func (b *Backend) uncached(c *storagebackend.ConfigForResource, prefix string, _ func(runtime.Object) (string, error),
 	newFunc, newList func() runtime.Object, _ storage.AttrFunc, _ storage.IndexerFuncs, _ *cache.Indexers) (storage.Interface, factory.DestroyFunc, error) {
 	s, destroy, err := b.store(c, prefix, newFunc, newList, uncachedStream)
+	if err == nil && c.GroupResource.Resource != "events" { // too many to track; as upstream, they count as large
+		err = s.EnableResourceSizeEstimation(b.keysBelow(c.Prefix + prefix + "/"))
+	}
 	return withBookmarks{s}, destroy, err
 }
 

@@ -1,0 +1,77 @@
+package registry
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apiserver/pkg/registry/generic"
+	"k8s.io/apiserver/pkg/storage"
+	"k8s.io/apiserver/pkg/storage/etcd3/metrics"
+	"k8s.io/apiserver/pkg/storage/storagebackend"
+	"k8s.io/apiserver/pkg/storage/storagebackend/factory"
+	"k8s.io/client-go/tools/cache"
+)
+
+const (
+	// firstStatsDelay keeps the first measurement out of the server's startup.
+	firstStatsDelay = 5 * time.Second
+	// statsInterval is upstream's. A measurement that is three minutes old makes every list as expensive as possible.
+	statsInterval = time.Minute
+)
+
+// measured returns a StorageDecorator whose storages report the number and size of their objects. The library's
+// RESTOptions.CountMetricPollPeriod would measure during startup, and its goroutine outlives the storage.
+func (b *Backend) measured(decorate generic.StorageDecorator) generic.StorageDecorator {
+	return func(c *storagebackend.ConfigForResource, prefix string, key func(runtime.Object) (string, error),
+		newFunc, newList func() runtime.Object, attrs storage.AttrFunc, triggers storage.IndexerFuncs, indexers *cache.Indexers) (storage.Interface, factory.DestroyFunc, error) {
+		s, destroy, err := decorate(c, prefix, key, newFunc, newList, attrs, triggers, indexers)
+		if err != nil {
+			return nil, nil, err
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		var wg sync.WaitGroup
+		wg.Go(func() { b.reportStats(ctx, c.GroupResource, s) })
+		return s, func() {
+			cancel()
+			wg.Wait()
+			destroy()
+		}, nil
+	}
+}
+
+// reportStats periodically updates b.Stats and the resource's metrics, and deletes those when ctx is canceled.
+func (b *Backend) reportStats(ctx context.Context, gr schema.GroupResource, s storage.Interface) {
+	defer metrics.DeleteStoreStats(gr)
+	for delay := firstStatsDelay; ; delay = wait.Jitter(statsInterval, 0.2) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(delay):
+		}
+		stats, err := s.Stats(ctx)
+		if err == nil {
+			b.Stats.Set(gr.String(), stats)
+		}
+		metrics.UpdateStoreStats(gr, stats, err)
+	}
+}
+
+// keysBelow returns a function that lists the keys of an uncached storage. A watch cache provides its own.
+func (b *Backend) keysBelow(prefix string) storage.KeysFunc {
+	return func(ctx context.Context) ([]string, error) {
+		resp, err := b.client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+		if err != nil {
+			return nil, err
+		}
+		keys := make([]string, len(resp.Kvs))
+		for i, kv := range resp.Kvs {
+			keys[i] = string(kv.Key)
+		}
+		return keys, nil
+	}
+}
