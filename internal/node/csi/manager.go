@@ -11,6 +11,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	events "k8s.io/client-go/tools/record"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	Kubelet string
 	Client  kubernetes.Interface
 	Events  events.EventRecorder
+	// FailPod terminates a pod with the given status reason and message.
+	FailPod func(pod types.UID, reason, message string)
 	Log     *slog.Logger
 }
 
@@ -58,8 +61,8 @@ type lock struct {
 
 // New creates a Manager. It knows no drivers until they register.
 func New(c Config) (*Manager, error) {
-	if c.Node == "" || c.Plugins == "" || c.Pods == "" || c.Client == nil || c.Events == nil {
-		return nil, errors.New("CSI: Node, Plugins, Pods, Client and Events are required")
+	if c.Node == "" || c.Plugins == "" || c.Pods == "" || c.Client == nil || c.Events == nil || c.FailPod == nil {
+		return nil, errors.New("CSI: Node, Plugins, Pods, Client, Events and FailPod are required")
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()

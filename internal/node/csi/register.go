@@ -44,7 +44,11 @@ func (m *Manager) Register(ctx context.Context, p plugins.Plugin) (release func(
 	}
 	m.drivers.add(d)
 	m.unstageUnused(ctx, d)
-	return func(ctx context.Context) { m.release(ctx, d) }, nil
+	stop := m.startLimitUpdates(ctx, d)
+	return func(ctx context.Context) {
+		stop()
+		m.release(ctx, d)
+	}, nil
 }
 
 func (m *Manager) release(ctx context.Context, d *driver) {

@@ -34,6 +34,7 @@ func (k *Kubelet) makeVolumes() (err error) {
 	k.csi, err = csi.New(csi.Config{
 		Node: k.cfg.Cluster.Node, Plugins: k.cfg.Layout.Plugins(), Pods: k.cfg.Layout.Pods(), Kubelet: k.paths.Kubelet,
 		Client: k.cfg.Kube.Client, Events: k.recorder, Log: k.cfg.Log,
+		FailPod: func(pod types.UID, reason, message string) { k.Agent.EvictOverLimit(pod, reason, message, 0) },
 	})
 	if err != nil {
 		return err

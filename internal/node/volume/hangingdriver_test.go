@@ -65,7 +65,10 @@ func registerDrivers(r *rig, servers ...*driverServer) (events chan string) {
 	r.t.Helper()
 	registry := r.t.TempDir()
 	recorder := record.NewFakeRecorder(100)
-	drivers, err := csi.New(csi.Config{Node: "n1", Plugins: r.t.TempDir(), Pods: r.root, Client: r.client, Events: recorder})
+	drivers, err := csi.New(csi.Config{
+		Node: "n1", Plugins: r.t.TempDir(), Pods: r.root, Client: r.client, Events: recorder,
+		FailPod: func(pod types.UID, reason, _ string) { r.t.Errorf("pod %s failed: %s", pod, reason) },
+	})
 	if err != nil {
 		r.t.Fatal(err)
 	}
