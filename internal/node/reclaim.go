@@ -21,7 +21,7 @@ func (a *Agent) Evict(uid types.UID, reason, message string, grace time.Duration
 	}
 }
 
-// EvictOverLimit is like Evict for a pod that has exceeded its own limits. The pod does not get the
+// EvictOverLimit is like Evict for a pod that exceeds its own limits or the node's volume limit. The pod does not get the
 // DisruptionTarget condition, so a Job counts the failure.
 func (a *Agent) EvictOverLimit(uid types.UID, reason, message string, grace time.Duration) {
 	if a.running() {

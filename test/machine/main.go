@@ -77,7 +77,7 @@ func run(ctx context.Context, o options) (err error) {
 	s := &session{ctx: ctx, vm: m, shell: m.run, imageArchive: o.image}
 	fmt.Println(s.run(". /etc/os-release; echo $PRETTY_NAME, Linux $(uname -rm), cgroup $(stat -fc %T /sys/fs/cgroup)"))
 	if err := install(s, o.proa); err != nil {
-		return err
+		return errors.Join(err, m.crash())
 	}
 	for _, p := range parts {
 		if ctx.Err() != nil {

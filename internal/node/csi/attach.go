@@ -19,21 +19,17 @@ const (
 
 // awaitAttached waits until the volume is attached to this node and returns the attachment's metadata for the driver.
 // It returns immediately for drivers that need no attachment.
-func (m *Manager) awaitAttached(ctx context.Context, d *driver, object *storagev1.CSIDriver, v *Volume) (map[string]string, error) {
+func (m *Manager) awaitAttached(ctx context.Context, object *storagev1.CSIDriver, v *Volume) (map[string]string, error) {
 	if !requiresAttachment(object) {
 		return nil, nil
 	}
 	name := attachmentName(v.handle(), v.driver(), m.cfg.Node)
-	full := false
 	for wait := firstPoll; ; wait = min(2*wait, maxPollInterval) {
 		a, err := m.cfg.Client.StorageV1().VolumeAttachments().Get(ctx, name, metav1.GetOptions{})
-		if err != nil && !apierrors.IsNotFound(err) && ctx.Err() == nil {
+		if err != nil && !apierrors.IsNotFound(err) {
 			return nil, fmt.Errorf("volume %v has GET error for volume attachment %v: %w", v.handle(), name, err)
 		}
-		if ctx.Err() == nil {
-			full = err == nil && exceedsLimit(object, a)
-		}
-		if err == nil && !full { // on a full node, another volume may yet be detached
+		if err == nil && !exceedsLimit(object, a) { // on a full node, another volume may yet be detached
 			if attached, err := isAttached(a); attached || err != nil {
 				return a.Status.AttachmentMetadata, err
 			}
@@ -41,9 +37,6 @@ func (m *Manager) awaitAttached(ctx context.Context, d *driver, object *storagev
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
-			if full && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return nil, m.rejectOverLimit(context.WithoutCancel(ctx), d, v)
-			}
 			return nil, fmt.Errorf("timed out waiting for external-attacher of %v CSI driver to attach volume %v", v.driver(), v.handle())
 		}
 	}

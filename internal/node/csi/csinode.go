@@ -43,11 +43,7 @@ func ownedBy(n *storagev1.CSINode, node *v1.Node) bool {
 // withDriver returns a copy of the CSINode with the driver's entry added or updated, or nil if
 // nothing changes.
 func withDriver(n *storagev1.CSINode, f driverInfo) *storagev1.CSINode {
-	want := storagev1.CSINodeDriver{Name: f.driver, NodeID: f.nodeID, TopologyKeys: slices.Sorted(maps.Keys(f.topology))}
-	if f.maxVolumes > 0 {
-		count := int32(min(f.maxVolumes, math.MaxInt32))
-		want.Allocatable = &storagev1.VolumeNodeResources{Count: &count}
-	}
+	want := storagev1.CSINodeDriver{Name: f.driver, NodeID: f.nodeID, TopologyKeys: slices.Sorted(maps.Keys(f.topology)), Allocatable: allocatable(f.maxVolumes)}
 	at := slices.IndexFunc(n.Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Name == f.driver })
 	if at >= 0 && sameDriver(n.Spec.Drivers[at], want) {
 		return nil
@@ -58,6 +54,28 @@ func withDriver(n *storagev1.CSINode, f driverInfo) *storagev1.CSINode {
 	}
 	changed.Spec.Drivers = append(changed.Spec.Drivers, want)
 	return changed
+}
+
+// withLimit returns a copy of the CSINode with a new volume limit for the driver, or nil if it has no such driver or
+// nothing changes.
+func withLimit(n *storagev1.CSINode, name string, maxVolumes int64) *storagev1.CSINode {
+	at := slices.IndexFunc(n.Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Name == name })
+	if at < 0 {
+		return nil
+	}
+	changed := n.DeepCopy()
+	changed.Spec.Drivers[at].Allocatable = allocatable(maxVolumes)
+	if limitOf(changed.Spec.Drivers[at]) == limitOf(n.Spec.Drivers[at]) {
+		return nil
+	}
+	return changed
+}
+
+func allocatable(maxVolumes int64) *storagev1.VolumeNodeResources {
+	if maxVolumes <= 0 {
+		return nil
+	}
+	return &storagev1.VolumeNodeResources{Count: new(int32(min(maxVolumes, math.MaxInt32)))}
 }
 
 func sameDriver(a, b storagev1.CSINodeDriver) bool {

@@ -42,8 +42,16 @@ type Mounted struct {
 // Mount stages the volume on this node, if that is needed, and publishes it in dir, the volume's directory under the
 // pod directory. A volume that is published already stays as it is, unless republish is set.
 func (m *Manager) Mount(ctx context.Context, v *Volume, dir string, republish bool) (Mounted, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	attempt, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
+	out, err := m.mount(attempt, v, dir, republish)
+	if err != nil && !republish && attempt.Err() != nil && ctx.Err() == nil {
+		m.rejectIfFull(ctx, v)
+	}
+	return out, err
+}
+
+func (m *Manager) mount(ctx context.Context, v *Volume, dir string, republish bool) (Mounted, error) {
 	d, err := m.drivers.get(v.driver())
 	if err != nil {
 		return Mounted{}, err

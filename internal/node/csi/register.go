@@ -44,7 +44,7 @@ func (m *Manager) Register(ctx context.Context, p plugins.Plugin) (release func(
 	}
 	m.drivers.add(d)
 	m.unstageUnused(ctx, d)
-	stop := m.startLimitUpdates(ctx, d)
+	stop := m.startLimitUpdates(ctx, d.name)
 	return func(ctx context.Context) {
 		stop()
 		m.release(ctx, d)

@@ -23,7 +23,7 @@ func (m *Manager) stagingDir(v volumeID) string {
 // stage waits for the volume to be attached, if required, and stages it. The returned path is empty
 // if the driver does not support staging. The caller must hold the volume's lock.
 func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDriver, v *Volume) (publishContext map[string]string, path string, err error) {
-	attached, err := m.awaitAttached(ctx, d, object, v)
+	attached, err := m.awaitAttached(ctx, object, v)
 	if err != nil || !d.supportsStaging() {
 		return attached, "", err
 	}

@@ -61,7 +61,7 @@ type pendingStatus struct {
 	lastSent    time.Time    // time of the last successful patch
 	sent        v1.PodStatus // the last status that was sent or needed no patch; at first, the object's
 	sentVersion string       // resource version returned by the last patch
-	// final is true if the Pod is about to be deleted. Urgent status changes (see isUrgent) are then sent immediately,
+	// final is true if the Pod is about to be deleted. Urgent status changes (see delay) are then sent immediately,
 	// and other changes are dropped.
 	final   bool
 	sending bool          // a goroutine is sending
@@ -117,8 +117,8 @@ func (p *pendingStatus) alreadySent() bool {
 }
 
 // delay returns how long to hold the status back to merge it with later changes, given the number of other pods with
-// a pending status. Only the node's own changes can be urgent: like the kubelet, it does not immediately revert
-// what another client has written, so that this client can read it back.
+// a pending status. Only the node's own changes can be urgent. Reverting what another client has written is not,
+// which gives that client a moment to read it back; the kubelet takes up to 10 s.
 func (p *pendingStatus) delay(now time.Time, others int) time.Duration {
 	if !p.transient && isUrgent(&p.object.Status, &p.status) && isUrgent(ownPart(p.sent), ownPart(p.status)) {
 		return 0
@@ -141,7 +141,7 @@ func (s *StatusManager) Forget(uid types.UID) {
 	}
 }
 
-// Flush blocks until the pod's urgent status changes (see isUrgent) have been sent, or ctx is canceled. Other changes
+// Flush blocks until the pod's urgent status changes (see delay) have been sent, or ctx is canceled. Other changes
 // are dropped, because the object is about to be deleted.
 func (s *StatusManager) Flush(ctx context.Context, uid types.UID) error {
 	s.mu.Lock()

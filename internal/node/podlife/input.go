@@ -29,7 +29,7 @@ type Desired struct {
 	// Reason and Message are copied to the pod's status if the stop makes the pod fail.
 	Reason, Message string
 	Grace           time.Duration
-	// OverLimit marks an eviction for exceeding the pod's own limits, which does not set the DisruptionTarget condition.
+	// OverLimit marks an eviction for exceeding a limit, which does not set the DisruptionTarget condition.
 	OverLimit bool
 	// Admission is the node's decision on a pod that is not admitted yet.
 	Admission *Admission

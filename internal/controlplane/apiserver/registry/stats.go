@@ -45,6 +45,7 @@ func (b *Backend) measured(decorate generic.StorageDecorator) generic.StorageDec
 }
 
 // reportStats periodically updates b.Stats and the resource's metrics, and deletes those when ctx is canceled.
+// As upstream, objects count as large after a restart until one of them is written or listed from etcd.
 func (b *Backend) reportStats(ctx context.Context, gr schema.GroupResource, s storage.Interface) {
 	defer metrics.DeleteStoreStats(gr)
 	for delay := firstStatsDelay; ; delay = wait.Jitter(statsInterval, 0.2) {
