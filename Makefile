@@ -226,9 +226,10 @@ compare-pods: setup build ## give the same pods to the upstream kubelet with con
 # FOCUS is a regular expression over names like deployment/rollback and seed/7. Upstream's side is cached; FRESH=1
 # records it again. SHOW=1 prints upstream's facts. UPSTREAM is a directory with upstream's two binaries, if you have one.
 .PHONY: compare-controllers
-compare-controllers: setup build ## run the same scenarios with upstream's controllers and scheduler and with proa's; FOCUS=… SEEDS=n FRESH=1 SHOW=1
+compare-controllers: setup build ## run the same scenarios with upstream's controllers and scheduler and with proa's; FOCUS=… SEEDS=n PARALLEL=n FRESH=1 SHOW=1
 	upstream=$(or $(UPSTREAM),$$(go -C test/conformance run ./buildcontrollers)) && \
-		go run ./test/comparecontrollers -upstream "$$upstream" -focus '$(value FOCUS)' $(if $(SEEDS),-seeds $(SEEDS)) $(if $(FRESH),-fresh) $(if $(SHOW),-show)
+		go run ./test/comparecontrollers -upstream "$$upstream" -focus '$(value FOCUS)' $(if $(SEEDS),-seeds $(SEEDS)) \
+		$(if $(PARALLEL),-parallel $(PARALLEL)) $(if $(FRESH),-fresh) $(if $(SHOW),-show)
 
 .PHONY: compare-dns
 COREDNS ?= $(CURDIR)/bin/reference/coredns
