@@ -51,7 +51,20 @@ func (g *generator) script() string {
 			steps++
 		}
 	}
-	return strings.ReplaceAll(strings.Join(lines, "\n"), "WORKLOAD", g.kind+"/w")
+	script := strings.ReplaceAll(strings.Join(lines, "\n"), "WORKLOAD", g.kind+"/w")
+	if strings.Contains(script, "image daemonset/w unready") {
+		script = strings.ReplaceAll(script, "spec: {"+g.options+"template:", "spec: {"+onAllNodes(g.options)+"template:")
+	}
+	return script
+}
+
+// onAllNodes changes a DaemonSet's options so that it updates all nodes concurrently. Upstream picks the next node at
+// random, so a rollout that stalls midway has no comparable result.
+func onAllNodes(options string) string {
+	if !strings.Contains(options, "updateStrategy") {
+		return options + "updateStrategy: {rollingUpdate: {maxUnavailable: 100%}}, "
+	}
+	return strings.Replace(options, "maxSurge: 1,", "maxSurge: 100%,", 1)
 }
 
 func (g *generator) chooseOptions() string {
