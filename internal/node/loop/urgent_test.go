@@ -199,9 +199,9 @@ func TestAnOverwrittenStatusIsRestoredAfterADelay(t *testing.T) {
 				merged := append([]v1.PodCondition{foreign}, c.after...)
 				s.Set(pod, v1.PodStatus{Conditions: merged}, false)
 				if c.wait > 0 {
-					time.Sleep(c.wait - 1)
+					time.Sleep(c.wait - time.Nanosecond)
 					expect("before the delay ends", pod.Status.Conditions)
-					time.Sleep(1)
+					time.Sleep(time.Nanosecond)
 				}
 				expect("after the delay", merged)
 			})
