@@ -25,7 +25,7 @@ run_tests() {
 # The test assertion-tree inspects CoreDNS's Deployment, so this follows "Running CoreDNS instead" in the DNS guide.
 run_coredns() {
   kubectl -n kube-system annotate configmap coredns proa.dev/external-coredns=true
-  kubectl apply -f "$here/coredns.yaml"
+  kubectl apply --server-side --force-conflicts -f "$here/coredns.yaml"
   kubectl -n kube-system rollout status --timeout 2m deployment/coredns
   kubectl -n kube-system patch service kube-dns --patch 'spec: {selector: {k8s-app: kube-dns}}'
 }

@@ -1,4 +1,14 @@
-# CoreDNS as pods, in place of the built-in server. The Corefile is the cluster's own.
+# CoreDNS as pods, in place of the built-in server. It forwards nothing, because the test's host is isolated.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: coredns, namespace: kube-system}
+data:
+  Corefile: |
+    .:53 {
+      ready
+      kubernetes cluster.local in-addr.arpa
+    }
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: coredns, namespace: kube-system}
