@@ -7,7 +7,7 @@
 #   setup.sh arm64-vm         what the arm64 VM takes besides
 #   setup.sh network          what measuring the network takes besides
 #   setup.sh busybox          a static busybox, of which images are made
-#   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
+#   setup.sh traefik          the ingress addon's version, built from its Go module, in bin/traefik
 #   setup.sh helm             Helm from conda-forge, in bin/helm
 #   setup.sh kustomize        Kustomize from conda-forge, in bin/kustomize
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
@@ -105,6 +105,7 @@ for what in "$@"; do
     helm) from_conda helm helm kubernetes-helm=4.2.0 ;;
     kubernetes) [ -n "${KUBERNETES_BIN:-}" ] || from_conda kubernetes kubelet kubernetes-{server,node,client}=1.34.3 etcd coredns ;;
     kustomize) from_conda kustomize kustomize kustomize=5 ;;
+    traefik) "$(dirname "$0")/traefik.sh" ;;
   esac
 done
 
@@ -132,15 +133,6 @@ exec $(command -v runc) "\$@"
 WRAPPER
   )
   mv "$docker.new" "$docker"
-fi
-
-if [[ " $* " = *" traefik "* ]]; then
-  root=$(realpath "$(dirname "$0")/..")
-  version=$(sed -n 's|.*library/traefik:v||p' "$root/internal/controlplane/addons/ingress.yaml")
-  if ! compgen -G "$root/bin/traefik/conda-meta/traefik-$version-*" >/dev/null; then
-    command -v micromamba >/dev/null || { say "install micromamba, or pass the path of Traefik $version as TRAEFIK"; exit 1; }
-    micromamba create --quiet --yes --prefix "$root/bin/traefik" --channel conda-forge "traefik=$version"
-  fi
 fi
 
 if [[ " $* " = *" build "* ]]; then

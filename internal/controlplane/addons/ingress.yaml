@@ -74,7 +74,7 @@ spec:
         sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: "0"}]
       containers:
       - name: traefik
-        image: docker.io/library/traefik:v3.7.1
+        image: docker.io/library/traefik:v3.7.13
         args:
         - --entryPoints.web.address=:80
         - --entryPoints.web.asDefault=true
