@@ -27,14 +27,14 @@ check_addon() {
   conformance.test -test.v -test.run '^TestConformance$' -gateway-class traefik -conformance-profiles GATEWAY-HTTP,GATEWAY-GRPC
 }
 
-# Traefik opens no ports for Gateways, and the addon has only 80 and 443. The tests of optional features use three more.
+# Traefik opens no ports for Gateways, and the addon has only 80 and 443. The tests of optional features use four more.
 # Traefik accepts a TLSRoute before it serves it. A connection in between reaches its HTTP server, and both sides wait
 # to read: the tests have no deadline, and the default readTimeout of 60 s outlasts them.
 manifest() {
   local timeout=transport.respondingTimeouts.readTimeout=5s
-  sed -e '/--ping=true/a\        - --entryPoints.tls.address=:8443\n        - --entryPoints.mqtt.address=:8883' \
+  sed -e '/--ping=true/a\        - --entryPoints.alt2.address=:8090\n        - --entryPoints.tls.address=:8443\n        - --entryPoints.mqtt.address=:8883' \
     -e "/--ping=true/a\\        - --entryPoints.tls.$timeout\\n        - --entryPoints.mqtt.$timeout" \
-    -e '/name: websecure, port/a\  - {name: alt, port: 8080}\n  - {name: tls, port: 8443}\n  - {name: mqtt, port: 8883}' \
+    -e '/name: websecure, port/a\  - {name: alt, port: 8080}\n  - {name: alt2, port: 8090}\n  - {name: tls, port: 8443}\n  - {name: mqtt, port: 8883}' \
     "$root/internal/controlplane/addons/ingress.yaml"
 }
 
