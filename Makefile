@@ -260,7 +260,7 @@ install-test: release ## test each installation method on a clean Debian system;
 
 .PHONY: tutorial-test
 TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
-tutorial-test: setup bin/proa-image.tar ## follow the tutorial literally, on the host and through Docker and podman; TRAEFIK=/path/to/traefik saves its build
+tutorial-test: setup bin/proa-image.tar ## follow the tutorial literally, on the host and through Docker and podman; TRAEFIK=/path/to/traefik uses that binary instead of building one
 	@hack/setup.sh test podman dockerd $(if $(filter file,$(origin TRAEFIK)),traefik)
 	PROA_TRAEFIK=$(TRAEFIK) go test -vet=off -count=1 -timeout 30m -v ./test/tutorial
 

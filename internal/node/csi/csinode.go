@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // nodeIDs is the key of the Node annotation that maps each driver name to the driver's ID for this node.
@@ -75,7 +76,7 @@ func allocatable(maxVolumes int64) *storagev1.VolumeNodeResources {
 	if maxVolumes <= 0 {
 		return nil
 	}
-	return &storagev1.VolumeNodeResources{Count: new(int32(min(maxVolumes, math.MaxInt32)))}
+	return &storagev1.VolumeNodeResources{Count: new(saturate.Int32(maxVolumes))}
 }
 
 func sameDriver(a, b storagev1.CSINodeDriver) bool {

@@ -11,6 +11,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 const (
@@ -18,8 +20,6 @@ const (
 	// objectInterval is the longest time for which a new or changed CSIDriver object goes unnoticed.
 	objectInterval = time.Minute
 	limitTimeout   = 30 * time.Second
-	// maxPeriodSeconds keeps a period within the range of time.Duration.
-	maxPeriodSeconds = 1 << 32
 )
 
 // limitPeriod returns how often to ask a driver for its volume limit, or 0 if the limit is constant. object may be nil.
@@ -27,7 +27,7 @@ func limitPeriod(object *storagev1.CSIDriver) time.Duration {
 	if object == nil || object.Spec.NodeAllocatableUpdatePeriodSeconds == nil {
 		return 0
 	}
-	return time.Duration(min(*object.Spec.NodeAllocatableUpdatePeriodSeconds, maxPeriodSeconds)) * time.Second
+	return saturate.Seconds(*object.Spec.NodeAllocatableUpdatePeriodSeconds)
 }
 
 // startLimitUpdates keeps the driver's volume limit in the CSINode current, until stop is called.
