@@ -1,7 +1,9 @@
 package addons
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -35,6 +37,12 @@ const (
 //go:embed ingress.yaml
 var ingressManifest []byte
 
+// shippedIngress lists the SHA-256 of every version of ingressManifest, oldest first. A file with another one was edited.
+var shippedIngress = []string{
+	"de4451c96c8eb8660cceb5c3b27ba324a270d27dacb944a58f2ec86059690ca0", // Traefik v3.7.1
+	"5132da8fed443a3260aecf73912457f723b23ed2ed449346ae76a336c7cc9d24", // Traefik v3.7.13
+}
+
 // CheckNames returns an error if a name is not that of a built-in addon.
 func CheckNames(names []string) error {
 	for _, name := range names {
@@ -55,7 +63,7 @@ func Installed(dir string) []string {
 
 // Builtin installs the built-in addons as files in a Directory, and removes them.
 type Builtin struct {
-	// Names selects the addons. If it is empty, installed addons are left unchanged.
+	// Names selects the addons. If it is empty, installed addons stay, and are updated unless the user has edited them.
 	Names []string
 	Dir   string
 	// GatewayAPI returns the manifest of the Gateway API's CRDs.
@@ -71,7 +79,7 @@ func (b Builtin) Sync(ctx context.Context) {
 	step := b.removeIngress
 	switch {
 	case len(b.Names) == 0:
-		return
+		step = b.updateIngress
 	case slices.Contains(b.Names, Ingress):
 		step = b.installIngress
 	}
@@ -97,6 +105,22 @@ func (b Builtin) installIngress(ctx context.Context) error {
 	}
 	return atomicfile.Write(filepath.Join(b.Dir, ingressFile), ingressManifest, 0o600)
 }
+
+// updateIngress replaces the manifest of an earlier release, so that an upgrade brings Traefik's security fixes.
+func (b Builtin) updateIngress(ctx context.Context) error {
+	path := filepath.Join(b.Dir, ingressFile)
+	content, err := trust.ReadFile(path)
+	switch {
+	case err != nil, bytes.Equal(content, ingressManifest): // Directory reports a file that cannot be read
+		return nil
+	case slices.Contains(shippedIngress, digest(content)):
+		return b.installIngress(ctx)
+	}
+	b.Log.Warn("The ingress addon's manifest was edited or is from a later release, so it is not updated", "file", path)
+	return nil
+}
+
+func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
 // removeIngress deletes the addon's objects and then its manifest file, so that an interrupted removal is retried.
 func (b Builtin) removeIngress(ctx context.Context) error {

@@ -1,0 +1,45 @@
+package addons
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestTheCurrentManifestIsListedAsShipped(t *testing.T) {
+	if sum := digest(ingressManifest); !slices.Contains(shippedIngress, sum) {
+		t.Errorf("append %s to shippedIngress, or the next release will not update this manifest", sum)
+	}
+}
+
+func TestAnUpgradeUpdatesOnlyAnUneditedAddon(t *testing.T) {
+	earlier := bytes.Replace(ingressManifest, []byte("traefik:v3.7.13"), []byte("traefik:v3.7.1"), 1)
+	edited := slices.Concat(earlier, []byte("# mine\n"))
+	for name, c := range map[string]struct {
+		before, after []byte
+		warns         bool
+	}{
+		"not installed": {},
+		"current":       {before: ingressManifest, after: ingressManifest},
+		"earlier":       {before: earlier, after: ingressManifest},
+		"edited":        {before: edited, after: edited, warns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log bytes.Buffer
+			b := Builtin{Dir: t.TempDir(), GatewayAPI: func() ([]byte, error) { return nil, nil }, Applier: &Applier{}, Log: slog.New(slog.NewTextHandler(&log, nil))}
+			path := filepath.Join(b.Dir, ingressFile)
+			if c.before != nil {
+				if err := os.WriteFile(path, c.before, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b.Sync(t.Context())
+			if got, _ := os.ReadFile(path); !bytes.Equal(got, c.after) || (log.Len() > 0) != c.warns {
+				t.Errorf("log: %s\nmanifest:\n%s", &log, got)
+			}
+		})
+	}
+}
