@@ -37,7 +37,7 @@ func systemNamed(name string) (system, error) {
 		}}, nil
 	case "selinux":
 		return system{name: name, recipe: "selinux.sh", arch: "amd64", kernelArgs: "console=ttyS0 security=selinux enforcing=1 quiet", parts: []part{
-			{"policy", seLinuxPolicy}, {"start", start}, {"labels", seLinuxLabels}, {"isolation", isolation}, {"kill", kill},
+			{"policy", seLinuxPolicy}, {"start", start}, {"labels", seLinuxLabels}, {"csi", seLinuxCSI}, {"isolation", isolation}, {"kill", kill},
 			{"relabel", seLinuxRelabel}, {"reboot", reboot}, {"unlabelled", seLinuxWithoutContainers}, {"purge", purge},
 		}}, nil
 	}

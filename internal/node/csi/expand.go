@@ -32,7 +32,7 @@ func (m *Manager) Expand(ctx context.Context, v *Volume, dir string) error {
 	return claims.Expand(ctx, v.Pod, v.Persistent.Name, func(volume *v1.PersistentVolume, size resource.Quantity) error {
 		request := &pb.NodeExpandVolumeRequest{
 			VolumeId: v.handle(), VolumePath: m.pathFor(d, v.path(dir)), CapacityRange: &pb.CapacityRange{RequiredBytes: size.Value()},
-			VolumeCapability: v.capability(d.capabilities, groupOf(v.Pod)),
+			VolumeCapability: v.capability(d.capabilities, ""),
 		}
 		if d.supportsStaging() {
 			request.StagingTargetPath = m.pathFor(d, filepath.Join(m.stagingDir(volumeID{v.driver(), v.handle()}), globalMount))

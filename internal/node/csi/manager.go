@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"sync"
 
@@ -14,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	events "k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
 // Path components that match the kubelet's.
@@ -42,8 +45,9 @@ type Config struct {
 // Manager keeps track of the CSI drivers of this node and calls them to mount volumes. Its methods
 // may be called concurrently.
 type Manager struct {
-	cfg     Config
-	drivers drivers
+	cfg       Config
+	drivers   drivers
+	fileLabel func() (string, error) // sepolicy.FileLabel, except in tests
 
 	reporting sync.Mutex
 	reported  []v1.UniqueVolumeName // volumesInUse as last written to the Node; nil before the first write
@@ -67,7 +71,7 @@ func New(c Config) (*Manager, error) {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
-	return &Manager{cfg: c, locks: map[volumeID]*lock{}, staged: map[volumeID]bool{}}, nil
+	return &Manager{cfg: c, fileLabel: sepolicy.FileLabel, locks: map[volumeID]*lock{}, staged: map[volumeID]bool{}}, nil
 }
 
 // lockVolume locks a volume; the returned function unlocks it.
@@ -91,16 +95,11 @@ func (m *Manager) lockVolume(v volumeID) (release func()) {
 	}
 }
 
-// publishedDirs lists the directories, one per pod, in which the volume is published.
-func (m *Manager) publishedDirs(v volumeID) ([]string, error) {
+// users returns the records of the pods that use the volume, by the directory in which it is published.
+func (m *Manager) users(v volumeID) (map[string]*record, error) {
 	all, err := records(filepath.Join(m.cfg.Pods, "*", "volumes", PluginDir, "*"))
-	var dirs []string
-	for dir, r := range all {
-		if r.volumeID() == v {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs, err
+	maps.DeleteFunc(all, func(_ string, r *record) bool { return r.volumeID() != v })
+	return all, err
 }
 
 // requiresAttachment reports whether volumes of the driver must be attached to the node first. The default is

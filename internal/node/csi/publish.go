@@ -33,6 +33,8 @@ type Mounted struct {
 	Fresh bool
 	// ApplyFSGroup is true if the caller must change the group of the files to the pod's fsGroup, because the driver doesn't.
 	ApplyFSGroup bool
+	// Relabel is true if the runtime must give the files the pod's SELinux label.
+	Relabel bool
 	// Republish is true if the driver requires that Mount is called again periodically (requiresRepublish).
 	Republish bool
 	// Expands is true if the driver supports node expansion.
@@ -47,6 +49,9 @@ func (m *Manager) Mount(ctx context.Context, v *Volume, dir string, republish bo
 	out, err := m.mount(attempt, v, dir, republish)
 	if err != nil && !republish && attempt.Err() != nil && ctx.Err() == nil {
 		m.rejectIfFull(ctx, v)
+	}
+	if err == nil && !republish {
+		out.Relabel, err = needsRelabel(v, dir)
 	}
 	return out, err
 }
@@ -75,16 +80,20 @@ func (m *Manager) mount(ctx context.Context, v *Volume, dir string, republish bo
 	if err != nil || there && !republish {
 		return out, err
 	}
-	if err := m.saveRecord(ctx, v, dir, requiresAttachment(object)); err != nil {
+	labels, err := m.chooseLabelling(v, object, dir)
+	if err != nil {
+		return out, err
+	}
+	if err := m.saveRecord(ctx, v, dir, labels, requiresAttachment(object)); err != nil {
 		return out, err
 	}
 	request := &pb.NodePublishVolumeRequest{
 		VolumeId: v.handle(), TargetPath: m.pathFor(d, out.Path), Readonly: v.ReadOnly,
-		VolumeCapability: v.capability(d.capabilities, groupOf(v.Pod)), VolumeContext: v.attributes(),
+		VolumeCapability: v.capability(d.capabilities, labels.Context), VolumeContext: v.attributes(),
 	}
 	if v.Persistent != nil {
 		staged := ""
-		if request.PublishContext, staged, err = m.stage(ctx, d, object, v); err != nil {
+		if request.PublishContext, staged, err = m.stage(ctx, d, object, v, labels.Context); err != nil {
 			return out, err
 		}
 		request.StagingTargetPath = m.pathFor(d, staged)
@@ -116,8 +125,8 @@ func awaitPublished(ctx context.Context, path string, block bool) error {
 }
 
 // saveRecord writes the volume's metadata file (vol_data.json). It must be called before any driver call for the volume.
-func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, attached bool) error {
-	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode()), Block: v.block()}
+func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, labels labelling, attached bool) error {
+	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode()), Block: v.block(), labelling: labels}
 	if v.Persistent == nil || !attached {
 		return writeRecord(dir, r)
 	}
@@ -232,11 +241,11 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	}
 	// Unstage the volume if this pod is its last user. Remove the pod's vol_data.json only afterwards, so that a failure
 	// leaves the volume marked as in use and Unmount can be retried.
-	users, err := m.publishedDirs(r.volumeID())
+	users, err := m.users(r.volumeID())
 	if err != nil {
 		return err
 	}
-	if len(users) == 1 && users[0] == dir {
+	if len(users) == 1 && users[dir] != nil {
 		if err := m.unstage(ctx, d, r.volumeID()); err != nil {
 			return err
 		}

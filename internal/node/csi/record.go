@@ -25,6 +25,7 @@ type record struct {
 	Attachment string `json:"attachmentID,omitempty"`
 	Mode       string `json:"volumeLifecycleMode,omitempty"`
 	Block      bool   `json:"block,omitempty,string"` // quoted, because readers of this file expect only strings
+	labelling
 }
 
 func (r record) volumeID() volumeID { return volumeID{r.Driver, r.Handle} }

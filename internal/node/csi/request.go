@@ -94,8 +94,8 @@ func (v *Volume) accessMode() v1.PersistentVolumeAccessMode {
 }
 
 // capability builds the VolumeCapability for a CSI request. If the driver supports VOLUME_MOUNT_GROUP, the result
-// includes the pod's fsGroup (the last argument, which may be nil).
-func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]bool, group *int64) *pb.VolumeCapability {
+// includes the pod's fsGroup. label is the SELinux label to mount the volume with, if any.
+func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]bool, label string) *pb.VolumeCapability {
 	c := &pb.VolumeCapability{AccessMode: &pb.VolumeCapability_AccessMode{
 		Mode: accessMode(v.accessMode(), capabilities[pb.NodeServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER]),
 	}}
@@ -107,7 +107,10 @@ func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]b
 	if v.Persistent != nil {
 		mount.MountFlags = v.Persistent.Spec.MountOptions
 	}
-	if group != nil && capabilities[pb.NodeServiceCapability_RPC_VOLUME_MOUNT_GROUP] {
+	if label != "" {
+		mount.MountFlags = append(slices.Clip(mount.MountFlags), contextOption+strconv.Quote(label))
+	}
+	if group := groupOf(v.Pod); group != nil && capabilities[pb.NodeServiceCapability_RPC_VOLUME_MOUNT_GROUP] {
 		mount.VolumeMountGroup = strconv.FormatInt(*group, 10)
 	}
 	c.AccessType = &pb.VolumeCapability_Mount{Mount: mount}

@@ -22,7 +22,7 @@ func (m *Manager) stagingDir(v volumeID) string {
 
 // stage waits for the volume to be attached, if required, and stages it. The returned path is empty
 // if the driver does not support staging. The caller must hold the volume's lock.
-func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDriver, v *Volume) (publishContext map[string]string, path string, err error) {
+func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDriver, v *Volume, label string) (publishContext map[string]string, path string, err error) {
 	attached, err := m.awaitAttached(ctx, object, v)
 	if err != nil || !d.supportsStaging() {
 		return attached, "", err
@@ -51,7 +51,7 @@ func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDri
 		return nil, "", err
 	}
 	if _, err := d.node.NodeStageVolume(ctx, &pb.NodeStageVolumeRequest{
-		VolumeId: v.handle(), PublishContext: attached, StagingTargetPath: m.pathFor(d, path), VolumeCapability: v.capability(d.capabilities, groupOf(v.Pod)),
+		VolumeId: v.handle(), PublishContext: attached, StagingTargetPath: m.pathFor(d, path), VolumeCapability: v.capability(d.capabilities, label),
 		Secrets: secrets, VolumeContext: v.attributes(),
 	}); err != nil {
 		if before == nil && !expansion.MayBeActive(err) { // staging definitely failed, so nothing needs to be unstaged
@@ -110,7 +110,7 @@ func (m *Manager) unstageUnused(ctx context.Context, d *driver) {
 func (m *Manager) unstageIfUnused(ctx context.Context, d *driver, v volumeID) error {
 	release := m.lockVolume(v)
 	defer release()
-	users, err := m.publishedDirs(v)
+	users, err := m.users(v)
 	if err != nil || len(users) > 0 {
 		return err
 	}

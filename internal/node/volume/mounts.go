@@ -111,9 +111,11 @@ func findVolume(pod *v1.Pod, name string) *v1.Volume {
 }
 
 // relabels reports whether the runtime gives the volume's files the pod's SELinux label. As in the kubelet, host paths
-// and network volumes keep their labels.
+// and NFS volumes keep their labels.
 func relabels(kind volumeType) bool {
-	switch kind.(type) {
+	switch kind := kind.(type) {
+	case *csiVolume:
+		return kind.mounted.Relabel
 	case emptyDir, contentVolume, local:
 		return true
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/opencontainers/selinux/go-selinux"
 	"github.com/opencontainers/selinux/go-selinux/label"
@@ -44,16 +43,9 @@ func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLab
 	return spec.SELinuxLabels{Process: process, Mount: mount}, nil
 }
 
-var (
-	labelName  = regexp.MustCompile(`^[\w.-]*$`)
-	labelLevel = regexp.MustCompile(`^(s\d+(:c\d+([.,]c\d+)*)?(-s\d+(:c\d+([.,]c\d+)*)?)?)?$`)
-)
-
-// checkLabelOptions rejects options that are not valid SELinux context fields. The API does not validate these fields,
-// and the label becomes a quoted mount option, which an embedded quote would terminate.
 func checkLabelOptions(o *runtimeapi.SELinuxOption) error {
-	if !labelName.MatchString(o.GetUser()+o.GetRole()+o.GetType()) || !labelLevel.MatchString(o.GetLevel()) {
-		return newError(codes.InvalidArgument, "invalid SELinux options: user %q, role %q, type %q, level %q", o.GetUser(), o.GetRole(), o.GetType(), o.GetLevel())
+	if err := sepolicy.CheckFields(o.GetUser(), o.GetRole(), o.GetType(), o.GetLevel()); err != nil {
+		return newError(codes.InvalidArgument, "%v", err)
 	}
 	return nil
 }

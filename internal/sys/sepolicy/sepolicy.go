@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 
 	"github.com/opencontainers/selinux/go-selinux"
 	"github.com/opencontainers/selinux/go-selinux/label"
@@ -17,16 +18,41 @@ const seLinuxFS = "/sys/fs/selinux"
 // SELinux is disabled or the policy defines no container type. For example, Debian 12's policy refers to a container
 // type but does not define it.
 func ContainerLabel() (string, error) {
-	process, _, err := label.InitLabels([]string{"level:s0"})
+	process, _, err := defaultLabels()
+	return process, err
+}
+
+// FileLabel is like ContainerLabel, but returns the label for containers' files.
+func FileLabel() (string, error) {
+	_, file, err := defaultLabels()
+	return file, err
+}
+
+func defaultLabels() (process, file string, err error) {
+	process, file, err = label.InitLabels([]string{"level:s0"})
 	if err != nil || process == "" {
-		return "", err
+		return "", "", err
 	}
 	// Only EINVAL means that the policy does not define the label. On any other error, keep the label, so that
 	// containers stay confined.
 	if errors.Is(selinux.SecurityCheckContext(process), unix.EINVAL) {
-		return "", nil
+		return "", "", nil
 	}
-	return process, nil
+	return process, file, nil
+}
+
+var (
+	labelName  = regexp.MustCompile(`^[\w.-]*$`)
+	labelLevel = regexp.MustCompile(`^(s\d+(:c\d+([.,]c\d+)*)?(-s\d+(:c\d+([.,]c\d+)*)?)?)?$`)
+)
+
+// CheckFields rejects values that are neither empty nor valid fields of a label. The API does not validate them, and
+// the label becomes a quoted mount option, which an embedded quote would terminate.
+func CheckFields(user, role, typ, level string) error {
+	if !labelName.MatchString(user+role+typ) || !labelLevel.MatchString(level) {
+		return fmt.Errorf("invalid SELinux options: user %q, role %q, type %q, level %q", user, role, typ, level)
+	}
+	return nil
 }
 
 // HasBoolean reports whether the policy defines the named SELinux boolean.
