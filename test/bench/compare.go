@@ -14,11 +14,8 @@ import (
 // comparedParts are measured for a comparison with another release, unless -only names others.
 var comparedParts = []string{"start", "memory", "pods", "delete", "creates", "burst"}
 
-const (
-	compareRounds = 3
-	// noise is the ratio below which a difference between two medians on a quiet host is insignificant.
-	noise = 1.15
-)
+// noise is the ratio below which a difference between two medians on a quiet host is insignificant.
+const noise = 1.15
 
 // compare benchmarks another release's binary and this one alternately, and reports the regressions.
 func compare(ctx context.Context, o options, to io.Writer) error {
@@ -27,8 +24,9 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	}
 	var samples [2]map[string][]float64 // of the other binary and of this one, keyed by result name
 	var order []Result
-	for round := range compareRounds {
-		for i, executable := range []string{o.against, ""} {
+	for round := range o.pairs {
+		for _, i := range []int{round % 2, 1 - round%2} { // neither binary always follows the other's cleanup
+			executable := []string{o.against, ""}[i]
 			if err := os.Setenv("PROA_BIN", executable); err != nil { // read by package cluster
 				return err
 			}
@@ -44,9 +42,11 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 			for _, f := range results {
 				samples[i][f.Name] = append(samples[i][f.Name], f.Value)
 			}
-			order = results
+			if executable == "" {
+				order = results
+			}
 		}
-		fmt.Fprintf(os.Stderr, "round %d of %d complete\n", round+1, compareRounds)
+		fmt.Fprintf(os.Stderr, "round %d of %d complete\n", round+1, o.pairs)
 	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "BENCHMARK\tBEFORE\tNOW\tNOW ÷ BEFORE\t")
@@ -57,9 +57,13 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 		}
 		f.Value = quantile(now, 0.5)
 		old := quantile(before, 0.5)
-		fmt.Fprintf(w, "%s\t%.4g %s\t%.4g %s\t%.2f\t%s\n", f.Name, old, f.Unit, f.Value, f.Unit, f.Value/old, f.change(old))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.2f\t%s\n", f.Name, medianAndRange(before, f.Unit), medianAndRange(now, f.Unit), f.Value/old, f.change(old))
 	}
 	return w.Flush()
+}
+
+func medianAndRange(samples []float64, unit string) string {
+	return fmt.Sprintf("%.4g %s (%.4g–%.4g)", quantile(samples, 0.5), unit, slices.Min(samples), slices.Max(samples))
 }
 
 // change returns "better", "worse" or "" for a result compared with an earlier value.
@@ -84,6 +88,9 @@ func (o *options) checkAgainst() error {
 	}
 	if slices.Contains(o.only, "scale") || o.page != "" || o.profiles != "" {
 		return fmt.Errorf("-against can't be combined with -only scale, -page or -profiles")
+	}
+	if o.pairs < 1 {
+		return fmt.Errorf("-pairs must be at least 1, not %d", o.pairs)
 	}
 	_, err := os.Stat(o.against)
 	return err

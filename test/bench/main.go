@@ -34,6 +34,7 @@ type options struct {
 	imageMiB int      // unpacked size of the image of the pull part
 	quick    bool     // shorten the pull, template and kubernetes parts
 	against  string   // another release's binary to compare with
+	pairs    int      // runs of each binary in that comparison
 }
 
 func main() {
@@ -49,6 +50,7 @@ func main() {
 	flag.IntVar(&o.imageMiB, "image-mib", 960, "unpacked image size in MiB for the pull part")
 	flag.BoolVar(&o.quick, "quick", false, "skip podman and containerd in the pull part, the concurrent copies in the template part, and two rounds of the kubernetes part")
 	flag.StringVar(&o.against, "against", "", "path to another release's binary to compare with, in alternating runs")
+	flag.IntVar(&o.pairs, "pairs", 3, "number of runs of each binary with -against")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
