@@ -51,7 +51,7 @@ func (m *Manager) Mount(ctx context.Context, v *Volume, dir string, republish bo
 		m.rejectIfFull(ctx, v)
 	}
 	if err == nil && !republish {
-		out.Relabel, err = needsRelabel(v, dir)
+		out.Relabel, err = m.needsRelabel(v, dir)
 	}
 	return out, err
 }

@@ -47,15 +47,19 @@ func (m *Manager) chooseLabelling(v *Volume, object *storagev1.CSIDriver, dir st
 		return labelling{}, err
 	}
 	users, err := m.users(volumeID{v.driver(), v.handle()})
+	if err != nil {
+		return labelling{}, err
+	}
 	for _, other := range users {
-		if other.labelling == (labelling{}) { // an upgrade must neither lock that pod out nor block its replacement
+		// An earlier release mounted the volume. Relabelling would lock that pod out, and a conflict would stall its rollout.
+		if other.labelling == (labelling{}) {
 			return labelling{}, nil
 		}
 		if other.Context != label {
 			return labelling{}, fmt.Errorf("conflicting SELinux labels of volume %s: %q and %q", v.Name, other.Context, label)
 		}
 	}
-	return labelling{Context: label, Recursive: label == ""}, err
+	return labelling{Context: label, Recursive: label == ""}, nil
 }
 
 // wantedLabel returns the mount label that the pod's containers need, or "" for none. base is the policy's default.
@@ -70,9 +74,10 @@ func (v *Volume) wantedLabel(object *storagev1.CSIDriver, base string) (string, 
 	}
 	wanted, inherited := "", ptr.Deref(pod.SELinuxOptions, v1.SELinuxOptions{})
 	for _, c := range v.containers() {
+		// As in the runtime, a container inherits each unset field from the pod.
 		o := ptr.Deref(ptr.Deref(c.SecurityContext, v1.SecurityContext{}).SELinuxOptions, inherited)
-		o.User, o.Level = cmp.Or(o.User, inherited.User), cmp.Or(o.Level, inherited.Level) // as the runtime does
-		if o.Level == "" {                                                                 // the runtime chooses the level later
+		o.User, o.Level = cmp.Or(o.User, inherited.User), cmp.Or(o.Level, inherited.Level)
+		if o.Level == "" { // the runtime chooses the level later
 			continue
 		}
 		if err := sepolicy.CheckFields(o.User, o.Role, o.Type, o.Level); err != nil {
@@ -93,7 +98,8 @@ func (v *Volume) acceptsLabel(object *storagev1.CSIDriver) bool {
 		!strings.Contains(","+strings.Join(v.Persistent.Spec.MountOptions, ","), ","+contextOption)
 }
 
-// containers returns the containers that mount a PersistentVolume, under any name. Ephemeral ones come too late to count.
+// containers returns the containers that mount a PersistentVolume, under any name. It omits ephemeral containers,
+// which are added after the volume is mounted.
 func (v *Volume) containers() []v1.Container {
 	spec, names := &v.Pod.Spec, map[string]bool{}
 	for i := range spec.Volumes {
@@ -106,8 +112,11 @@ func (v *Volume) containers() []v1.Container {
 
 // needsRelabel reports whether the runtime must relabel the volume that is published in dir. Its filesystem must be
 // writable and have a label for each file, which the kernel shows as the option seclabel.
-func needsRelabel(v *Volume, dir string) (bool, error) {
-	if r, err := readRecord(dir); r == nil || !r.Recursive || v.ReadOnly {
+func (m *Manager) needsRelabel(v *Volume, dir string) (bool, error) {
+	if base, err := m.fileLabel(); base == "" || v.ReadOnly {
+		return false, err
+	}
+	if r, err := readRecord(dir); r == nil || !r.Recursive {
 		return false, err
 	}
 	dir, err := filepath.EvalSymlinks(dir)

@@ -2,6 +2,7 @@ package csi
 
 import (
 	"cmp"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -68,6 +69,16 @@ func TestChooseLabelling(t *testing.T) {
 				t.Errorf("got %+v, %v; want %+v, %s", got, err, c.want, c.wantErr)
 			}
 		})
+	}
+}
+
+func TestACorruptRecordDoesNotMatterToRelabellingWithoutSELinux(t *testing.T) {
+	dir, m := t.TempDir(), &Manager{fileLabel: func() (string, error) { return "", nil }}
+	if err := os.WriteFile(filepath.Join(dir, recordFile), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if relabel, err := m.needsRelabel(&Volume{}, dir); relabel || err != nil {
+		t.Errorf("got %t, %v", relabel, err)
 	}
 }
 
