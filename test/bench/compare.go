@@ -25,8 +25,11 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	var samples [2]map[string][]float64 // of the other binary and of this one, keyed by result name
 	var order []Result
 	for round := range o.pairs {
-		for _, i := range []int{round % 2, 1 - round%2} { // neither binary always follows the other's cleanup
-			executable := []string{o.against, ""}[i]
+		for _, earlier := range inTurn(round) {
+			i, executable := 1, ""
+			if earlier {
+				i, executable = 0, o.against
+			}
 			if err := os.Setenv("PROA_BIN", executable); err != nil { // read by package cluster
 				return err
 			}
@@ -42,7 +45,7 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 			for _, f := range results {
 				samples[i][f.Name] = append(samples[i][f.Name], f.Value)
 			}
-			if executable == "" {
+			if !earlier {
 				order = results
 			}
 		}

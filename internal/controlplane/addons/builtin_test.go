@@ -17,6 +17,9 @@ func TestTheCurrentManifestIsListedAsShipped(t *testing.T) {
 
 func TestAnUpgradeUpdatesOnlyAnUneditedAddon(t *testing.T) {
 	earlier := bytes.Replace(ingressManifest, []byte("traefik:v3.7.13"), []byte("traefik:v3.7.1"), 1)
+	if digest(earlier) != shippedIngress[0] {
+		t.Fatal("the manifest has changed: update how this test derives the first version")
+	}
 	edited := slices.Concat(earlier, []byte("# mine\n"))
 	for name, c := range map[string]struct {
 		before, after []byte
