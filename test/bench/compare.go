@@ -70,7 +70,7 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	return w.Flush()
 }
 
-// selectBinary makes new clusters use a binary, or bin/proa for "", and evicts it from the page cache. A fault also
+// selectBinary makes new clusters use a binary, or bin/proa for "", and evicts it from the page cache. A page fault also
 // maps the cached pages around it, so the PSS of a binary that was just built or read can be 50 MiB higher.
 func selectBinary(path string) error {
 	if err := os.Setenv("PROA_BIN", path); err != nil {
