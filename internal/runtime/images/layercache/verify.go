@@ -1,34 +1,20 @@
 package layercache
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/beneath"
-	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
-// seal records the state of a layer's files, to detect accidental changes, such as those of a cleaner that deletes old
-// files. As in Git's index, contents are read again only if the inodes have changed.
-type seal struct {
-	Stamp    string `json:"stamp,omitempty"`    // covers the files' names, inode numbers and ctimes
-	Checksum string `json:"checksum,omitempty"` // covers their names, modes, owners and contents
-}
-
 // Layers with more than smallLayer inodes take too long to verify for every container. VerifyIfDue trusts a result for
-// trustPerInode per inode, which is about 200 times as long as the verification takes.
+// trustPerInode per inode, which is over 200 times as long as the verification takes.
 const (
 	smallLayer    = 1000
 	trustPerInode = time.Millisecond
@@ -87,7 +73,7 @@ var errModified = errors.New("the layer's files were modified")
 
 // check returns l with an up-to-date seal, or errModified.
 func (l Layer) check(ctx context.Context, dir string) (_ Layer, err error) {
-	if stamp, err := digestTree(ctx, dir, stampOf); err != nil || stamp == l.Stamp {
+	if stamp, err := digestTree(ctx, dir, appendStamp); err != nil || stamp == l.Stamp {
 		return l, err
 	}
 	want := l.Checksum
@@ -100,58 +86,4 @@ func (l Layer) check(ctx context.Context, dir string) (_ Layer, err error) {
 		}
 	}
 	return l, errModified
-}
-
-func sealOf(ctx context.Context, dir string) (s seal, err error) {
-	if s.Stamp, err = digestTree(ctx, dir, stampOf); err == nil {
-		s.Checksum, err = digestTree(ctx, dir, checksums{}.of)
-	}
-	return s, err
-}
-
-// digestTree hashes the name and the description of each file in dir.
-func digestTree(ctx context.Context, dir string, describe func(path string, st *unix.Stat_t) (string, error)) (string, error) {
-	hash := sha256.New()
-	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		var st unix.Stat_t
-		if err := cmp.Or(err, ctx.Err(), unix.Lstat(path, &st)); err != nil {
-			return err
-		}
-		text, err := describe(path, &st)
-		fmt.Fprintf(hash, "%s\x00%s\x00", path[len(dir):], text)
-		return err
-	})
-	return fmt.Sprintf("%.16x", hash.Sum(nil)), err
-}
-
-func stampOf(_ string, st *unix.Stat_t) (string, error) {
-	return fmt.Sprint(st.Ino, st.Mode, st.Size, st.Ctim.Nano()), nil
-}
-
-// checksums holds the checksums of regular files by inode, because one file may have thousands of hard links.
-type checksums map[uint64]string
-
-func (known checksums) of(path string, st *unix.Stat_t) (content string, err error) {
-	switch st.Mode & unix.S_IFMT {
-	case unix.S_IFLNK:
-		content, err = os.Readlink(path)
-	case unix.S_IFREG:
-		if content = known[st.Ino]; content == "" {
-			content, err = fileChecksum(path)
-			known[st.Ino] = content
-		}
-	}
-	return fmt.Sprintf("%o %d %d %d %s", st.Mode, st.Uid, st.Gid, st.Rdev, content), err
-}
-
-// fileChecksum returns the size and the CRC-32C of a regular file.
-func fileChecksum(path string) (string, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW, 0)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	hash := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	size, err := idlecopy.Copy(hash, f) // unlike io.Copy, it allocates no large buffer per file
-	return fmt.Sprint(size, hash.Sum32()), err
 }
