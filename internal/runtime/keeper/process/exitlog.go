@@ -82,22 +82,23 @@ func findExit(records []byte, pid int, startTime uint64) (Exit, bool) {
 	}
 }
 
-// RemoveFinished removes the log files whose writing process has exited. The caller must first look up all the exit
-// statuses that it needs from them.
-func (l ExitLog) RemoveFinished() {
-	files, err := os.ReadDir(l.Dir)
-	if err != nil {
-		return
-	}
+// RemoveFinished calls read, and then removes the log files whose writers had exited before that call. read must save
+// all the exit statuses that are still needed.
+func (l ExitLog) RemoveFinished(read func()) {
+	var finished []string
+	files, _ := os.ReadDir(l.Dir) // it is missing if no keeper had a reaper
 	for _, file := range files {
-		path := filepath.Join(l.Dir, file.Name())
-		f, err := os.Open(path)
+		f, err := os.Open(filepath.Join(l.Dir, file.Name()))
 		if err != nil {
 			continue
 		}
 		if filelock.TryLock(f) == nil {
-			_ = os.Remove(path)
+			finished = append(finished, f.Name())
 		}
 		_ = f.Close()
+	}
+	read()
+	for _, path := range finished {
+		_ = os.Remove(path)
 	}
 }

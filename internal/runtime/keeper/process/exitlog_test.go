@@ -51,11 +51,16 @@ func TestRemoveFinished(t *testing.T) {
 		t.Fatal(err)
 	}
 	finished.Close()
-	log.RemoveFinished()
+	log.RemoveFinished(func() {
+		if _, err := os.Stat(finished.Name()); err != nil {
+			t.Errorf("a file was removed before it could be read: %v", err)
+		}
+		running.Close()
+	})
 	if _, err := os.Stat(finished.Name()); !os.IsNotExist(err) {
 		t.Errorf("the file of a reaper that has exited is still there: %v", err)
 	}
 	if _, err := os.Stat(running.Name()); err != nil {
-		t.Errorf("the file of a running reaper: %v", err)
+		t.Errorf("the file of a reaper that ran while it was read: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -15,7 +16,7 @@ import (
 // ErrGone means that the process has exited. Its PID may now belong to another process.
 var ErrGone = errors.New("process is gone")
 
-// Exit is the exit status of a process.
+// Exit is the exit status of a process. It is stored as JSON, which later versions must be able to read.
 type Exit struct {
 	Known  bool // false if the kernel could not report the exit code; the other fields are then zero
 	Code   int  // 0–255, 128+signal for a signal death
@@ -27,6 +28,9 @@ type Process struct {
 	PID int
 	// StartTime is in clock ticks since boot. Together with PID, it identifies the process even if the PID is reused.
 	StartTime uint64
+	// BeforeReap, if set, gets the exit status of a child while the kernel still has it. If the caller of Wait is killed
+	// before this function returns, the child's next parent can read the status.
+	BeforeReap func(Exit)
 
 	child bool
 	fd    *os.File
@@ -139,14 +143,33 @@ func hasExited(pidfd int) bool {
 }
 
 func (p *Process) reap() Exit {
-	var status unix.WaitStatus
+	if p.BeforeReap != nil {
+		p.BeforeReap(waitChild(p.PID, unix.WNOWAIT))
+	}
+	return waitChild(p.PID, 0)
+}
+
+// childInfo is the start of siginfo_t for SIGCHLD on 64-bit machines. unix.Siginfo hides the status.
+type childInfo struct {
+	_      [6]int32 // signal, errno, code, padding, PID, UID
+	status int32    // the exit code if the code is cldExited, otherwise the signal
+}
+
+const cldExited = 1
+
+func waitChild(pid, options int) Exit {
 	for {
-		pid, err := unix.Wait4(p.PID, &status, 0, nil)
+		var info unix.Siginfo
+		err := unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|options, nil)
 		if err == unix.EINTR {
 			continue
 		}
-		if err != nil || pid != p.PID {
+		if err != nil {
 			return Exit{}
+		}
+		status := unix.WaitStatus((*childInfo)(unsafe.Pointer(&info)).status)
+		if info.Code == cldExited {
+			status <<= 8
 		}
 		return exitOf(status)
 	}

@@ -132,9 +132,12 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if err := c.streams.startLogging(s.cfg.Log); err != nil {
 		s.cfg.Log.Error("Failed to take over streams", "container", id, "err", err)
 	}
+	exit, logged := s.exits.Find(record.PID, record.StartTime)
+	if logged {
+		s.saveExitStatus(id, exit) // the log may be removed before containerExited has finished
+	}
 	if gone != nil {
 		c.proc = process.Exited()
-		exit, _ := s.exits.Find(record.PID, record.StartTime)
 		s.containerExited(c, exit)
 		return
 	}
@@ -142,7 +145,7 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if record.Starting {
 		s.finishStart(c)
 	}
-	s.watch(proc, func(exit process.Exit) { s.containerExited(c, exit) })
+	s.watchContainer(c)
 }
 
 // finishStart completes a container start that was interrupted by a restart of this server.

@@ -28,7 +28,7 @@ var (
 // ran has its own exit code, ran once, and leaves nothing behind. Its output is whole, but for what a keeper had just read
 // when it was killed.
 func TestKilledAtRandom(t *testing.T) {
-	k := keepertest.Start(t)
+	k := keepertest.Start(t, asOnOldKernels)
 	c := newChaos(t, k)
 	var workers sync.WaitGroup
 	for n := range 3 {

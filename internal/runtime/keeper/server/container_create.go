@@ -178,7 +178,7 @@ func (s *Server) watchInit(c *containerEntry, sb *sandboxEntry, pid int) error {
 	if err := c.streams.startLogging(s.cfg.Log); err != nil {
 		return err
 	}
-	s.watch(proc, func(exit process.Exit) { s.containerExited(c, exit) })
+	s.watchContainer(c)
 	return nil
 }
 

@@ -10,15 +10,33 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // killTimeout is how long processes may take to exit after SIGKILL. Only processes in uninterruptible sleep take long.
 const killTimeout = 30 * time.Second
 
+// watchContainer calls containerExited when the container's init process exits.
+func (s *Server) watchContainer(c *containerEntry) {
+	c.proc.BeforeReap = func(exit process.Exit) { s.saveExitStatus(c.id, exit) }
+	s.watch(c.proc, func(exit process.Exit) { s.containerExited(c, exit) })
+}
+
+// saveExitStatus keeps an exit status for the next keeper, in case this one is killed before containerExited has
+// updated the record. Kernels before 6.15 forget the status when the process is reaped.
+func (s *Server) saveExitStatus(id string, exit process.Exit) {
+	if err := save(s.store.exitFile(id), exit); err != nil {
+		s.cfg.Log.Warn("Failed to save the exit status", "container", id, "err", err)
+	}
+}
+
 // containerExited records the exit of the container's init process. The order matters to clients:
 // first the container's other processes are killed and all output is logged, then the status changes,
 // then the event is sent.
 func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
+	if !exit.Known {
+		_ = atomicfile.ReadJSON(s.store.exitFile(c.id), &exit) // on error, the status stays unknown
+	}
 	c.cancel()
 	c.op.Lock()
 	defer c.op.Unlock()

@@ -5,7 +5,7 @@
 //	R/keeper/lock           held by the one keeper of this run directory
 //	R/keeper/launched       locked by every keeper from its launch until it is ready
 //	R/keeper/sandboxes/ID.json
-//	R/keeper/containers/ID/state.json, stdout, stderr (FIFOs)
+//	R/keeper/containers/ID/state.json, exit.json, stdout, stderr (FIFOs)
 //	R/keeper/oci/ID/        libcontainer's state
 //	R/keeper/bundles/ID/    the bundle of a container with another OCI runtime
 //	R/keeper/exits/         exit statuses of containers whose keeper has exited (process.ExitLog)

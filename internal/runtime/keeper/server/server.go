@@ -148,8 +148,7 @@ func New(cfg Config) (*Server, error) {
 	// Resume event subscriptions before s.adopt recovers the containers, so that subscribers are notified of containers
 	// that exited during the upgrade.
 	s.conns.resumeEvents(cfg.Handover)
-	s.adopt(cfg.Handover)
-	s.exits.RemoveFinished()
+	s.exits.RemoveFinished(func() { s.adopt(cfg.Handover) })
 	if err := s.listen(); err != nil {
 		return nil, err
 	}

@@ -46,6 +46,7 @@ func (s store) containerDir(id string) string {
 func (s store) containerFile(id string) string {
 	return filepath.Join(s.containerDir(id), "state.json")
 }
+func (s store) exitFile(id string) string { return filepath.Join(s.containerDir(id), "exit.json") }
 
 // save writes a record atomically. It skips fsync, which would double a container's start time unless the run directory
 // is a tmpfs. A power failure may therefore corrupt the record, but it also kills the processes that the record

@@ -1,0 +1,53 @@
+package server_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
+)
+
+// asOnOldKernels keeps the keeper from reading exit statuses from pidfds, which needs Linux 6.15.
+func asOnOldKernels(c *keeper.LaunchConfig) { c.ExitLogOnly = true }
+
+// A keeper may be killed after it has learned of an exit, but before it has updated the container's record. The test
+// produces that state by restoring the earlier record.
+func TestExitStatusSurvivesUntilItIsRecorded(t *testing.T) {
+	for _, orphaned := range []bool{false, true} {
+		t.Run(fmt.Sprint("orphaned-", orphaned), func(t *testing.T) {
+			must := func(err error) {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			k := keepertest.Start(t, asOnOldKernels)
+			sb := k.Sandbox(t)
+			crash(t, k, nil) // the next reaper does not inherit the sandbox, so it exits with the container
+			r := run(t, k, sb, "c", "exec sleep 1000")
+			pid, file := status(t, k, r.ID).PID, filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json")
+			running, err := os.ReadFile(file)
+			must(err)
+			kill := func() {
+				must(unix.Kill(pid, unix.SIGKILL))
+				keepertest.Gone(t, pid)
+			}
+			if orphaned {
+				crash(t, k, kill)
+			} else {
+				kill()
+			}
+			before := wait(t, k, r.ID)
+			crash(t, k, func() { must(os.WriteFile(file, running, 0o600)) })
+			for i, st := range []keeper.ContainerStatus{before, wait(t, k, r.ID)} {
+				if !st.ExitKnown || st.ExitCode != 137 || st.Signal != 9 {
+					t.Errorf("status %d: %+v", i, st)
+				}
+			}
+		})
+	}
+}
