@@ -29,11 +29,12 @@ func User() string {
 }
 
 // Default returns the data directory for commands without --data-dir. An unprivileged user
-// gets the rootless one, unless only the system-wide one exists.
-func Default() string {
-	own := User()
-	if own == "" || !fspath.Exists(own) && fspath.Exists(layout.DefaultData) {
-		return layout.DefaultData
+// gets the rootless one, unless only the system-wide one exists and is in use.
+func Default() string { return chooseDefault(User(), layout.DefaultData) }
+
+func chooseDefault(own, system string) string {
+	if own == "" || !fspath.Exists(own) && fspath.Exists(system) && !(layout.Layout{Data: system}).IsEmpty() {
+		return system
 	}
 	return own
 }

@@ -90,6 +90,9 @@ func holdsOnly(dir string, names ...string) bool {
 	return err == nil && !slices.ContainsFunc(found, func(e fs.DirEntry) bool { return !slices.Contains(names, e.Name()) })
 }
 
+// IsEmpty reports whether the data directory is readable and empty, as a new volume or disk is.
+func (l Layout) IsEmpty() bool { return holdsOnly(l.Data, lostAndFound) }
+
 // HasImageStore reports whether the Images directory holds an image store. `proa image` can create the store before the
 // cluster exists.
 func (l Layout) HasImageStore() bool {
