@@ -108,7 +108,7 @@ func (s *selection) explicit() (string, error) {
 	if data == "" && intentOf(s.cmd) == inventory.Destroy { // probably an unset shell variable
 		return "", errors.New("--data-dir is empty: name a directory, or use --name default")
 	}
-	if data == layout.DefaultData || data == "" {
+	if data == "" {
 		data = datadir.Default()
 	}
 	name, source, err := s.name()

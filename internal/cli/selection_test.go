@@ -56,6 +56,20 @@ func selectedBy(line string) (string, error) {
 	return strings.Join(result, " "), err
 }
 
+func TestRootsDirectoryNeverSelectsTheRootlessCluster(t *testing.T) {
+	withNamedClusters(t)
+	if err := os.Mkdir(datadir.User(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s := newSelection(&cobra.Command{})
+	if err := s.flags.Set(dataDirFlag, "/var/lib/proa"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := s.explicit(); err != nil || got != "/var/lib/proa" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 	parent := withNamedClusters(t, "t-dev", "t-env")
 	t.Setenv(datadir.NameEnv, "t-env")
