@@ -55,7 +55,10 @@ func (s *Server) adopt(h *Handover) {
 // isUsed reports whether an adopted container uses the stored descriptor.
 func (s *Server) isUsed(f *os.File) bool {
 	for _, c := range s.containers {
-		if c.streams != nil && (c.streams.stdin == f || c.streams.terminal == f) {
+		c.streamMu.Lock()
+		used := c.streams != nil && (c.streams.stdin == f || c.streams.terminal == f)
+		c.streamMu.Unlock()
+		if used {
 			return true
 		}
 	}
@@ -145,16 +148,16 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if record.Starting {
 		s.finishStart(c)
 	}
+	if logged { // saving it may have failed
+		s.watch(proc, func(process.Exit) { s.containerExited(c, exit) })
+		return
+	}
 	s.watchContainer(c)
 }
 
 // finishStart completes a container start that was interrupted by a restart of this server.
 func (s *Server) finishStart(c *containerEntry) {
-	err := s.runCommand(c, func() error {
-		running, err := s.runtimeOf(c.record).FinishStart(c.id, c.record.PID)
-		c.startInterrupted = !running
-		return err
-	})
+	err := s.runCommand(c, func() (bool, error) { return s.runtimeOf(c.record).FinishStart(c.id, c.record.PID) })
 	if err != nil {
 		s.cfg.Log.Error("Failed to finish the start of a container", "container", c.id, "err", err)
 	}

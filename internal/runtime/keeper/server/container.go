@@ -28,10 +28,7 @@ type containerEntry struct {
 	// prepared is closed when preparation finishes: either the init process is waiting for Start, or prepareErr is set.
 	prepared   chan struct{}
 	prepareErr error
-	// startInterrupted is set if a restart of this server interrupted the container's start, and the container's process
-	// has since exited. The exit code shows whether the command ran.
-	startInterrupted bool
-	exited           chan struct{} // closed when the container has exited
+	exited     chan struct{} // closed when the container has exited
 	// execs is read-locked while an exec process starts. containerExited takes the write lock, so that it does not miss a
 	// starting process when it kills the cgroup.
 	execs sync.RWMutex

@@ -58,7 +58,7 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	c.streamMu.Unlock()
 
 	switch {
-	case c.startInterrupted && exit.Code == InitFailed:
+	case record.Starting && exit.Code == InitFailed:
 		record = withStartError(record, errStartInterrupted)
 	case record.Status.State == keeper.Created && c.prepareErr != nil:
 		record = withStartError(record, c.prepareErr)

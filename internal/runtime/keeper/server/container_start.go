@@ -54,7 +54,7 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 	case c.prepareErr != nil: // a previous Start failed, and the init process has not exited yet
 		return st, &keeper.StartError{ID: c.id, Message: c.prepareErr.Error()}
 	}
-	if err := s.runCommand(c, func() error { return s.runtimeOf(c.record).Start(c.id) }); err != nil {
+	if err := s.runCommand(c, func() (bool, error) { return true, s.runtimeOf(c.record).Start(c.id) }); err != nil {
 		return c.record.Status, &keeper.StartError{ID: c.id, Message: err.Error()}
 	}
 	return c.record.Status, nil
@@ -62,7 +62,8 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 
 // runCommand calls the start function, which makes the init process run the container's command, and records the
 // container as running. It first persists the Starting flag, so that the start can be completed after a crash.
-func (s *Server) runCommand(c *containerEntry, start func() error) error {
+// The flag stays set if start finds that the process has exited: only its exit code shows whether the command ran.
+func (s *Server) runCommand(c *containerEntry, start func() (running bool, err error)) error {
 	record := c.record
 	st := &record.Status
 	st.State, st.PID, st.StartedAt, record.Starting = keeper.Running, record.PID, time.Now(), true
@@ -70,10 +71,11 @@ func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	if err == nil {
 		err = s.setQuota(record)
 	}
+	var running bool
 	if err == nil {
-		err = start()
+		running, err = start()
 	}
-	st.StartedAt, record.Starting = time.Now(), false
+	st.StartedAt, record.Starting = time.Now(), !running
 	if err == nil {
 		err = save(s.store.containerFile(c.id), record)
 	}

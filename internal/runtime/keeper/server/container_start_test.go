@@ -18,11 +18,11 @@ func TestCPULimitHoldsWhenTheCommandStarts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	err := s.runCommand(c, func() error {
+	err := s.runCommand(c, func() (bool, error) {
 		if limit, err := os.ReadFile(filepath.Join(group, "cpu.max")); string(limit) != "25000 100000" {
 			t.Errorf("the command starts with the limit %q, %v", limit, err)
 		}
-		return nil
+		return true, nil
 	})
 	if err != nil {
 		t.Fatal(err)

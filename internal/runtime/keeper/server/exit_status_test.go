@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -49,5 +50,31 @@ func TestExitStatusSurvivesUntilItIsRecorded(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The exit code 255 means that the command never ran, but only if the record says that the start was not completed.
+func TestAnInterruptedStartIsAStartError(t *testing.T) {
+	k := keepertest.Start(t, asOnOldKernels)
+	r := run(t, k, k.Sandbox(t), "c", "trap 'exit 255' TERM; echo ready; while :; do sleep 0.01; done")
+	file := filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json")
+	running, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keepertest.Eventually(t, "trap set", func() bool { return keepertest.ReadLog(t, r.LogPath, "stdout") == "ready\n" })
+	if err := k.Client.Signal(bounded(t), r.ID, unix.SIGTERM, false); err != nil {
+		t.Fatal(err)
+	}
+	if st := wait(t, k, r.ID); st.ExitCode != 255 || st.StartError != "" {
+		t.Errorf("after a completed start: %+v", st)
+	}
+	crash(t, k, func() {
+		if err := os.WriteFile(file, bytes.Replace(running, []byte(`"Starting":false`), []byte(`"Starting":true`), 1), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if st := wait(t, k, r.ID); st.ExitCode != keeper.StartExitCode || st.StartError == "" {
+		t.Errorf("after an interrupted start: %+v", st)
 	}
 }

@@ -26,7 +26,7 @@ type containerRecord struct {
 	Status       keeper.ContainerStatus
 	PID          int      // PID of the init process, once it is prepared
 	StartTime    uint64   // start time of the init process
-	Starting     bool     // a Start is in progress
+	Starting     bool     // a Start has begun, and is not known to have run the command
 	Runtime      []string `json:",omitempty"` // see keeper.Container.Runtime
 	Libcontainer bool     `json:",omitempty"` // see keeper.Container.Libcontainer
 	Quota        int64    // CPU limit, which is set just before the command runs
