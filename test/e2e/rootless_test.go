@@ -158,7 +158,7 @@ func TestRootlessUser(t *testing.T) {
 	if t.Failed() {
 		t.Fatal(u.run("tail -n 20 .local/share/proa/log/*.log"))
 	}
-	t.Cleanup(func() { u.run("proa down --purge") })
+	defer u.run("proa down --purge") // in a cleanup function, the test's context would be cancelled
 	u.expect("(ready)", "proa status")
 	u.expect("Ready", "proa kubectl get nodes")
 	u.expect("is Ready", "proa quickstart")

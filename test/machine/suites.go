@@ -69,7 +69,7 @@ func goTests(group, dir, wrapper, tests string) suite {
 // asInCI runs a command in a new container with the options of .github/workflows/ci.yml, and the VM's programs.
 // The image omits the /sbin symlink, through which the /usr volume would hide /sbin/docker-init.
 const asInCI = `systemctl start docker
-docker image inspect ci >/dev/null 2>&1 || tar -cC / etc --no-recursion bin lib lib64 root run tmp var var/run var/tmp | docker import - ci
+docker image inspect ci >/dev/null 2>&1 || tar -cC / etc --no-recursion bin lib lib64 root run tmp var var/log var/run var/tmp | docker import - ci
 docker run --rm --privileged --init --volume /tmp --volume /var/lib/proa --volume /usr:/usr --volume /src:/src ci`
 
 // dropCaches makes the VM see files that were built after it had read the checkout.
