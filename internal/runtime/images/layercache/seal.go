@@ -79,7 +79,7 @@ func (d *treeDigest) add(ctx context.Context, path string, st *unix.Stat_t) (err
 // statEntries returns the sorted names in a directory and their attributes. Each container's start waits for this, so
 // the directory's path is resolved only once.
 func statEntries(path string) ([]string, []unix.Stat_t, error) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
