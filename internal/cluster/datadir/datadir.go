@@ -29,7 +29,7 @@ func User() string {
 }
 
 // Default returns the data directory for commands without --data-dir. An unprivileged user
-// gets the rootless one, unless only the system-wide one exists and is in use.
+// gets the rootless one, unless only the system-wide one exists and is not empty.
 func Default() string { return chooseDefault(User(), layout.DefaultData) }
 
 func chooseDefault(own, system string) string {

@@ -86,7 +86,7 @@ func findExit(records []byte, pid int, startTime uint64) (Exit, bool) {
 // all the exit statuses that are still needed.
 func (l ExitLog) RemoveFinished(read func()) {
 	var finished []string
-	files, _ := os.ReadDir(l.Dir) // it is missing if no keeper had a reaper
+	files, _ := os.ReadDir(l.Dir) // the directory does not exist until the first Create
 	for _, file := range files {
 		f, err := os.Open(filepath.Join(l.Dir, file.Name()))
 		if err != nil {

@@ -28,7 +28,7 @@ type Process struct {
 	PID int
 	// StartTime is in clock ticks since boot. Together with PID, it identifies the process even if the PID is reused.
 	StartTime uint64
-	// BeforeReap, if set, gets the exit status of a child while the kernel still has it. If the caller of Wait is killed
+	// BeforeReap, if set, is called with a child's exit status while it is a zombie. If the caller of Wait is killed
 	// before this function returns, the child's next parent can read the status.
 	BeforeReap func(Exit)
 

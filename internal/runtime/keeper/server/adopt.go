@@ -148,7 +148,7 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if record.Starting {
 		s.finishStart(c)
 	}
-	if logged { // saving it may have failed
+	if logged { // use the status in memory, because saveExitStatus fails on a full disk
 		s.watch(proc, func(process.Exit) { s.containerExited(c, exit) })
 		return
 	}
