@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
 // Address ranges that hosts seldom use. Nothing is routed to them.
@@ -38,6 +40,7 @@ type cluster struct {
 	dir         string
 	log         *os.File
 	server      *exec.Cmd
+	lease       *os.File
 	components  []*exec.Cmd // upstream's
 	audit       auditLog
 	client      dynamic.Interface
@@ -60,6 +63,7 @@ func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
 func (c *cluster) close() {
 	terminate(syscall.SIGKILL, c.components...)
 	terminate(syscall.SIGTERM, c.server) // lets it remove its run directory
+	_ = c.lease.Close()
 	_ = os.RemoveAll(c.dir)
 }
 
@@ -122,7 +126,28 @@ func (c *cluster) startServer(ctx context.Context, controllers []string) error {
 	if err != nil || len(kubeconfig) == 0 {
 		return errors.Join(fmt.Errorf("proa did not start; see %s", c.log.Name()), err)
 	}
-	return errors.Join(os.WriteFile(c.path("kubeconfig"), kubeconfig, 0o600), c.connect(kubeconfig))
+	return errors.Join(os.WriteFile(c.path("kubeconfig"), kubeconfig, 0o600), c.connect(kubeconfig), c.holdLease())
+}
+
+// holdLease shares the server's lock on the ephemeral cluster's lease until close. Without it, any `proa up` on the
+// host would delete the cluster between the kill and the start of a restart.
+func (c *cluster) holdLease() error {
+	if c.lease != nil {
+		return nil
+	}
+	descriptors, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", c.server.Process.Pid))
+	if err != nil {
+		return err
+	}
+	for _, fd := range descriptors {
+		if path, err := os.Readlink(fd); err == nil && strings.HasPrefix(filepath.Base(path), "proa-ephemeral-") {
+			if c.lease, err = os.Open(path); err != nil {
+				return err
+			}
+			return filelock.LockShared(c.lease)
+		}
+	}
+	return errors.New("the server holds no lease")
 }
 
 func (c *cluster) connect(kubeconfig []byte) error {
