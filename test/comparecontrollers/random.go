@@ -59,10 +59,11 @@ func (g *generator) script() string {
 }
 
 // onAllNodes changes a DaemonSet's options so that it updates all nodes concurrently. Upstream picks the next node at
-// random, so a rollout that stalls midway has no comparable result.
+// random, so a rollout that stalls midway has no comparable result. maxUnavailable is the number of nodes, because a
+// percentage leaves out a tainted node that still has its pod.
 func onAllNodes(options string) string {
 	if !strings.Contains(options, "updateStrategy") {
-		return options + "updateStrategy: {rollingUpdate: {maxUnavailable: 100%}}, "
+		return options + "updateStrategy: {rollingUpdate: {maxUnavailable: 3}}, "
 	}
 	return strings.Replace(options, "maxSurge: 1,", "maxSurge: 100%,", 1)
 }
