@@ -254,7 +254,8 @@ func TestKilledPodProcesses(t *testing.T) {
 		return out + "  containers:\n  - name: c\n" + sleep()
 	}
 	const short, long = "  terminationGracePeriodSeconds: 1\n", "  terminationGracePeriodSeconds: 600\n"
-	hook := "    lifecycle: {postStart: {exec: {command: [sleep, \"600\"]}}}\n"
+	// Only the first hook blocks, because a restart is reported once its hook has returned.
+	hook := "    lifecycle: {postStart: {exec: {command: [sh, -c, 'if mkdir /dev/shm/ran; then sleep 900099; fi']}}}\n"
 	s.apply(pod("runs", "", long) + // 1
 		pod("inits", sleep(), long) + // 2, 3
 		pod("hooks", "", long) + hook + // 4
@@ -290,6 +291,7 @@ func TestKilledPodProcesses(t *testing.T) {
 	for _, name := range []string{"runs", "ends", "pause-never", "pause-ends"} {
 		s.ready(name)
 	}
+	process(s, "sleep", "900099")
 	// Find the processes first: on a busy host that takes longer than the grace period of pause-ends.
 	victims := []int{victim("09", true), victim("01", false), victim("02", false), victim("04", false), victim("05", false), victim("06", true), victim("08", true)}
 	s.kubectl("delete", "pod", "ends", "pause-ends", "--wait=false")

@@ -49,7 +49,7 @@ func (d *decision) requestStart(v *containerState, attempt int, id, why string) 
 	}
 	before := len(d.out.Actions)
 	d.request(Action{
-		ID: fmt.Sprintf("start:%s:%d", v.spec.Name, attempt), Kind: StartContainer,
+		ID: startID(v, attempt), Kind: StartContainer,
 		Container: v.spec.Name, ContainerID: id, SandboxID: d.sandbox().ID,
 		Attempt: uint32(attempt), Image: v.spec.Image, ImageRef: v.mem.Image.Ref, Why: why,
 		CgroupAllocation: d.outdatedCgroupAllocation(), Attempted: d.mem.Attempted, VolumeRefs: d.volumeRefs(),
@@ -63,6 +63,10 @@ func (d *decision) requestStart(v *containerState, attempt int, id, why string) 
 	if postStart(v.spec) != nil && v.role != Init {
 		v.mem.Hook = &Hook{Attempt: attempt}
 	}
+}
+
+func startID(v *containerState, attempt int) string {
+	return fmt.Sprintf("start:%s:%d", v.spec.Name, attempt)
 }
 
 // startOrRestart handles a container that should run but does not: it was never started, its start failed, or it has

@@ -13,6 +13,11 @@ func (d *decision) waitingOf(v *containerState) *Waiting {
 	if v.alive() {
 		return nil
 	}
+	if v.inRuntime && v.inst.State == InstanceCreated {
+		if _, starting := d.in.InFlight[startID(v, v.inst.Attempt)]; starting {
+			return nil // a recorded failure is that of an earlier attempt
+		}
+	}
 	stopping := d.mem.Stop != nil
 	ended := v.exited() && (stopping || v.role == Ephemeral || !d.shouldRestart(v))
 	if ended {

@@ -8,13 +8,13 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// holdRestarts keeps reporting the previous Waiting status of a restarting container until the container has started or
-// failed to start. As in the kubelet, this delays the increase of restartCount, which clients interpret as a completed
-// restart.
+// holdRestarts keeps reporting the previous Waiting or Terminated status of a restarting container until the container
+// has started, which includes its postStart hook, or failed to start. As in the kubelet, this delays the increase of
+// restartCount, which clients interpret as a completed restart.
 func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
 	for i, s := range statuses {
 		at := slices.IndexFunc(previous, func(p v1.ContainerStatus) bool { return p.Name == s.Name })
-		if at < 0 || previous[at].State.Waiting == nil || s.State.Waiting == nil || s.RestartCount <= previous[at].RestartCount {
+		if at < 0 || previous[at].State.Running != nil || s.State.Waiting == nil || s.RestartCount <= previous[at].RestartCount {
 			continue
 		}
 		newest, _ := instances(in, s.Name)

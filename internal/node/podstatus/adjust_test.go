@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/node/podlife"
@@ -21,6 +22,25 @@ func TestTheRestartCountRisesOnlyWhenTheNewInstanceHasStarted(t *testing.T) {
 		in.Observed = up(next, exit("app", 0, 1))
 		if got := Generate(in).ContainerStatuses[0]; got.RestartCount != want {
 			t.Errorf("%s: %+v", state, got)
+		}
+	}
+}
+
+func TestARestartIsReportedAfterItsPostStartHook(t *testing.T) {
+	for _, waiting := range []*podlife.Waiting{nil, {Reason: "PostStartHookError"}, {Reason: "CrashLoopBackOff"}} {
+		in := Input{
+			Pod:      &v1.Pod{Spec: v1.PodSpec{RestartPolicy: v1.RestartPolicyAlways, Containers: []v1.Container{{Name: "app"}}}},
+			Observed: up(exit("app", 0, 1)), Memory: remember("app", podlife.ContainerMemory{Waiting: waiting}), Now: start,
+		}
+		in.Previous = Generate(in)
+		hook := &podlife.Hook{Attempt: 1}
+		in.Observed, in.Memory = up(run("app", 1), exit("app", 0, 1)), remember("app", podlife.ContainerMemory{Hook: hook})
+		if diff := cmp.Diff(in.Previous.ContainerStatuses, Generate(in).ContainerStatuses); diff != "" {
+			t.Errorf("after %+v, the status changed during the hook:\n%s", waiting, diff)
+		}
+		hook.Done = true
+		if got := Generate(in).ContainerStatuses[0]; got.RestartCount != 1 || got.State.Running == nil {
+			t.Errorf("after %+v and the hook: %+v", waiting, got)
 		}
 	}
 }

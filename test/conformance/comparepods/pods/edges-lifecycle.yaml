@@ -15,6 +15,12 @@
     containers: [{command: [probe, idle, await go, exit 1], lifecycle: {postStart: {exec: {command: [probe, "await main:idle", exit 1]}}}}]
   steps: [{wait: "main:SIGTERM"}, {sleep: 2}, {until: observed}, {release: go}, {until: Failed PodReadyToStartContainers=False}]
   racy: '^step 2: status\.podIP'
+- name: post-start-blocks-after-exit
+  spec: {containers: [{command: [probe, 1:await exit, 1:exit 1, idle], lifecycle: {postStart: {exec: {command: [probe, 2:await go]}}}}]}
+  steps: [{wait: main=running}, {release: exit}, {wait: "main#2:idle"}, {sleep: 2}, {until: observed}, {release: go}, {until: up main.restarts=1}]
+- name: post-start-blocks-after-failure
+  spec: {containers: [{command: *idle, lifecycle: {postStart: {exec: {command: [probe, "1:await main:idle", 1:exit 1, 2:await go]}}}}]}
+  steps: [{wait: "main#2:idle"}, {sleep: 2}, {until: observed}, {release: go}, {until: up main.restarts=1}]
 - name: image-update-in-back-off
   spec: {containers: [{command: &thrice [probe, 1:exit 1, 2:exit 1, 3:exit 1, idle]}]}
   steps:
