@@ -14,7 +14,7 @@
   spec:
     volumes: [{name: a, emptyDir: {}}, {name: b, emptyDir: {medium: Memory}}]
     containers:
-    - command: &mounts [probe, report mounts files, idle]
+    - command: [probe, "await etc:idle", report mounts files, idle] # the later containers create mount points in its volumes
       volumeMounts:
       - {name: b, mountPath: /v/outer/deep/inner}
       - {name: a, mountPath: /v/outer/}
@@ -22,9 +22,8 @@
       - {name: b, mountPath: "/v/with space/../x y"}
       - {name: b, mountPath: /link}
       - {name: b, mountPath: /data}
-    - {name: shm, command: *mounts, volumeMounts: [{name: b, mountPath: /dev/shm}, {name: b, mountPath: /var/run}]}
+    - {name: shm, command: &mounts [probe, report mounts files, idle], volumeMounts: [{name: b, mountPath: /dev/shm}, {name: b, mountPath: /var/run}]}
     - {name: etc, command: *mounts, volumeMounts: [{name: a, mountPath: /etc, subPath: etc}], securityContext: {readOnlyRootFilesystem: true}}
-  racy: "^main: (file|content) /v/outer/etc"
 - name: config-volumes
   metadata: {labels: {b: "2", a: "1"}, annotations: {note: "two\nlines \"quoted\" ü"}}
   objects:
