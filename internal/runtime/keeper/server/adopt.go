@@ -117,6 +117,7 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if record.PID == 0 {
 		// A restart interrupted the creation of the init process. Nothing has run in the container, so remove it and
 		// let the client create a new one.
+		s.releaseDescriptors(c)
 		var err error
 		if cg := record.Status.Cgroup; cg != "" {
 			err = s.cgroups.KillAnywhere(cg, killTimeout)

@@ -126,6 +126,7 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 		_, _ = syscall.Wait4(pid, &status, 0, nil)
 		c.prepareErr = errors.Join(c.prepareErr, s.runtimeOf(c.record).Delete(c.id))
 		c.proc = nil
+		s.releaseDescriptors(c)
 	}
 }
 
@@ -167,14 +168,15 @@ func (s *Server) watchInit(c *containerEntry, sb *sandboxEntry, pid int) error {
 	if err != nil {
 		return fmt.Errorf("watch container process: %w", err)
 	}
+	c.proc = proc
+	// Store the descriptors first: after a crash, a container is adopted if its record has a PID.
+	s.storeDescriptors(c, sb)
 	record := c.record
 	record.PID, record.StartTime = pid, proc.StartTime
 	if err := save(s.store.containerFile(c.id), record); err != nil {
 		return err
 	}
 	s.setContainerRecord(c, record)
-	c.proc = proc
-	s.storeDescriptors(c, sb)
 	if err := c.streams.startLogging(s.cfg.Log); err != nil {
 		return err
 	}
