@@ -112,6 +112,7 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if record.Status.State == keeper.Exited {
 		c.proc = process.Exited()
 		close(c.exited)
+		s.releaseExited(c) // the previous keeper may have been killed right after it recorded the exit
 		return
 	}
 	if record.PID == 0 {

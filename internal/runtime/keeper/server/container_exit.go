@@ -69,10 +69,15 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	}
 	record.Status.OOMKilled = oomKills > 0
 	s.recordExit(c, record)
+	s.releaseExited(c)
+}
+
+// releaseExited frees the stored descriptors and the cgroup of a container whose exit is recorded. It is idempotent.
+func (s *Server) releaseExited(c *containerEntry) {
 	s.releaseDescriptors(c)
 	// Remove the cgroup now, rather than when the container is removed: cgroup v1 does not let a pod's CPU quota drop
 	// below that of any child cgroup, even an empty one.
-	if cg := record.Status.Cgroup; cg != "" {
+	if cg := c.record.Status.Cgroup; cg != "" {
 		if err := s.cgroups.Remove(cg); err != nil {
 			s.cfg.Log.Warn("Failed to remove the cgroup of an exited container", "container", c.id, "err", err)
 		}

@@ -78,3 +78,31 @@ func TestAnInterruptedStartIsAStartError(t *testing.T) {
 		t.Errorf("after an interrupted start: %+v", st)
 	}
 }
+
+func TestKilledRightAfterAnExitIsRecorded(t *testing.T) {
+	k := keepertest.Start(t)
+	sb := k.Sandbox(t)
+	r := run(t, k, sb, "c", "exec sleep 1000")
+	pid, file := status(t, k, r.ID).PID, filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json")
+	crash(t, k, func() {
+		if err := unix.Kill(pid, unix.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+		keepertest.Gone(t, pid)
+		running, err := os.ReadFile(file)
+		if err == nil {
+			err = os.WriteFile(file, bytes.Replace(running, []byte(`"running"`), []byte(`"exited"`), 1), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	if got := storedNames(t, sb); len(got) > 0 {
+		t.Errorf("leaked descriptors: %q", got)
+	}
+	for _, dir := range k.CgroupDirs(t) {
+		if _, err := os.Stat(filepath.Join(dir, r.ID)); err == nil {
+			t.Errorf("leaked a cgroup in %s", dir)
+		}
+	}
+}
