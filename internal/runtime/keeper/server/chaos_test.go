@@ -79,9 +79,9 @@ func (c *chaos) kill() {
 		c.Fatal(err)
 	}
 	keepertest.Gone(c, pid)
-	c.k.Launch(c)
-	c.mu.Lock()
+	c.mu.Lock() // the old client reconnects, so a worker could otherwise finish before this kill is counted
 	defer c.mu.Unlock()
+	c.k.Launch(c)
 	c.client = c.k.Client
 	c.kills++
 }
@@ -124,11 +124,13 @@ func (c *chaos) pod(id string) error {
 	err := c.try("start sandbox", func(ctx context.Context, k *keeper.Client) error {
 		_, err := k.StartSandbox(ctx, keeper.Sandbox{ID: id, Cgroup: group})
 		return err
-	}, keeper.ErrExists)
-	if err != nil {
-		return err
+	})
+	if err == nil {
+		err = c.container(id)
+	} else if errors.Is(err, keeper.ErrExists) {
+		err = nil // an interrupted start may leave the sandbox incomplete, so discard it as the CRI server does
 	}
-	if err := c.container(id); err != nil {
+	if err != nil {
 		return err
 	}
 	return c.try("remove sandbox", func(ctx context.Context, k *keeper.Client) error { return k.RemoveSandbox(ctx, id) })

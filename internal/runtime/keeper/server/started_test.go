@@ -49,7 +49,7 @@ func TestKilledInTheMiddleOfAStart(t *testing.T) {
 			}
 			dir := filepath.Join(k.RunDir, "keeper")
 			state := filepath.Join(dir, "containers", r.ID, "state.json")
-			keepertest.Eventually(t, "container prepared", func() bool { return containerRecordOf(t, state)["PID"] != 0.0 })
+			awaitPrepared(t, k, r.ID)
 			crash(t, k, func() {
 				record := containerRecordOf(t, state)
 				record["Starting"] = true
@@ -72,6 +72,16 @@ func TestKilledInTheMiddleOfAStart(t *testing.T) {
 			}
 		})
 	}
+}
+
+// awaitPrepared waits until the container's record has a PID. The record is rewritten in place, so a read may be torn.
+func awaitPrepared(t testing.TB, k *keepertest.Real, id string) {
+	t.Helper()
+	keepertest.Eventually(t, "container prepared", func() bool {
+		var record struct{ PID int }
+		text, err := os.ReadFile(filepath.Join(k.RunDir, "keeper", "containers", id, "state.json"))
+		return err == nil && json.Unmarshal(text, &record) == nil && record.PID != 0
+	})
 }
 
 func containerRecordOf(t *testing.T, file string) (record map[string]any) {

@@ -56,7 +56,10 @@ type scene struct {
 
 func newScene(t testing.TB, k *keepertest.Real) *scene {
 	s := &scene{sb: k.Sandbox(t), pids: map[string]int{}}
-	s.printer = run(t, k, s.sb, "printer", "i=0; while :; do i=$((i+1)); echo line $i; sleep 0.01; done")
+	s.printer = run(t, k, s.sb, "printer", `i=0; while :; do
+		i=$((i+1)); echo line $i; sleep 0.01
+		while [ -d /tmp/hold ]; do true >/tmp/hold/$i; sleep 0.01; done
+	done`)
 	s.reader = run(t, k, s.sb, "reader", "cat", func(c *keeper.Container) { c.Stdin = true })
 	s.terminal = run(t, k, s.sb, "terminal", "while read -r x; do echo got $x; done", func(c *keeper.Container) {
 		c.TTY, c.Stdin, c.Spec.Process.Terminal = true, true, true
@@ -68,14 +71,35 @@ func newScene(t testing.TB, k *keepertest.Real) *scene {
 		t.Fatal(err)
 	}
 	// Until its process waits for the start, a crash makes its start fail.
-	keepertest.Eventually(t, "container prepared", func() bool {
-		text, err := os.ReadFile(filepath.Join(k.RunDir, "keeper/containers", s.created.ID, "state.json"))
-		return err == nil && !strings.Contains(string(text), `"PID":0,"StartTime":0`)
-	})
+	awaitPrepared(t, k, s.created.ID)
 	for _, c := range []keeper.Container{s.printer, s.reader, s.terminal} {
 		s.pids[c.ID] = status(t, k, c.ID).PID
 	}
 	return s
+}
+
+// crash kills the keeper between two lines of the printer, which continues while no keeper runs. A keeper that is killed
+// between reading and writing a line loses it; TestKilledAtRandom covers that case.
+func (s *scene) crash(t testing.TB, k *keepertest.Real) {
+	t.Helper()
+	hold := filepath.Join(k.Rootfs, "tmp", "hold")
+	if err := os.Mkdir(hold, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	keepertest.Eventually(t, "last line logged", func() bool {
+		_, err := os.Stat(filepath.Join(hold, fmt.Sprint(s.lines(t))))
+		return err == nil
+	})
+	released := fmt.Sprint(hold, k.PID(t))
+	crash(t, k, func() {
+		if err := os.Rename(hold, released); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func (s *scene) lines(t testing.TB) int {
+	return strings.Count(keepertest.ReadLog(t, s.printer.LogPath, "stdout"), "\n")
 }
 
 // verify uses everything after the keeper was replaced.
@@ -94,9 +118,8 @@ func (s *scene) verify(t testing.TB, k *keepertest.Real) {
 		t.Errorf("finished: %+v", st)
 	}
 	// It still prints, without a gap.
-	lines := func() int { return strings.Count(keepertest.ReadLog(t, s.printer.LogPath, "stdout"), "\n") }
-	before := lines()
-	keepertest.Eventually(t, "more lines", func() bool { return lines() > before+10 })
+	before := s.lines(t)
+	keepertest.Eventually(t, "more lines", func() bool { return s.lines(t) > before+10 })
 	s.consecutive(t)
 	// Stdin and terminal still reach their processes.
 	for _, c := range []keeper.Container{s.reader, s.terminal} {
@@ -156,15 +179,15 @@ func (s *scene) consecutive(t testing.TB) {
 func TestKeeperKilled(t *testing.T) {
 	k := keepertest.Start(t)
 	s := newScene(t, k)
-	crash(t, k, nil)
+	s.crash(t, k)
 	s.verify(t, k)
 }
 
 func TestKeeperKilledTwice(t *testing.T) {
 	k := keepertest.Start(t)
 	s := newScene(t, k)
-	crash(t, k, nil)
-	crash(t, k, nil)
+	s.crash(t, k)
+	s.crash(t, k)
 	s.verify(t, k)
 }
 
