@@ -204,14 +204,16 @@ func (d *decision) applyHook(o Outcome) {
 		}
 		return
 	}
-	if v.mem.Hook == nil || v.mem.Hook.Attempt != int(o.Action.Attempt) {
-		return
-	}
-	v.mem.Hook.Done, v.mem.Hook.Failed = true, o.Failed
 	if o.Failed {
 		// As in the kubelet, the event omits the hook's error, which could expose the
 		// response to an HTTP hook.
 		d.event(true, v.spec.Name, "FailedPostStartHook", "PostStartHook failed")
+	}
+	if v.mem.Hook == nil || v.mem.Hook.Attempt != int(o.Action.Attempt) {
+		return // the container exited during the hook and has been replaced
+	}
+	v.mem.Hook.Done, v.mem.Hook.Failed = true, o.Failed
+	if o.Failed {
 		v.mem.StartFailure = &Waiting{Reason: "PostStartHookError", Message: o.Message}
 		d.logReason(podwait.PostStartFailed, v.spec.Name, "postStart hook failed", o.Message)
 	}

@@ -12,13 +12,16 @@ import (
 // has started, which includes its postStart hook, or failed to start. As in the kubelet, this delays the increase of
 // restartCount, which clients interpret as a completed restart.
 func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
+	if stop := in.Memory.Stop; stop != nil && !stop.AwaitsPostStart {
+		return
+	}
 	for i, s := range statuses {
 		at := slices.IndexFunc(previous, func(p v1.ContainerStatus) bool { return p.Name == s.Name })
 		if at < 0 || previous[at].State.Running != nil || s.State.Waiting == nil || s.RestartCount <= previous[at].RestartCount {
 			continue
 		}
 		newest, _ := instances(in, s.Name)
-		if newest != nil && newest.State != podlife.InstanceExited && in.Memory.Stop == nil && in.Memory.Containers[s.Name].Waiting == nil {
+		if newest != nil && newest.State != podlife.InstanceExited && in.Memory.Containers[s.Name].Waiting == nil {
 			statuses[i] = *previous[at].DeepCopy()
 		}
 	}
