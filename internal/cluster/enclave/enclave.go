@@ -62,7 +62,7 @@ func (e *Enclave) save() error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Overwrite(recordPath(e.layout), data)
+	return atomicfile.Write(recordPath(e.layout), data, 0o600) // other processes read it without a lock
 }
 
 // Gateway returns the host's address on the link to the enclave.

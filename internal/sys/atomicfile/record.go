@@ -18,6 +18,7 @@ const maxInPlace = 4096
 //
 // An existing file of up to maxInPlace bytes is written in place, which is ten times faster than creating and renaming
 // a new file. Shorter content is padded with spaces, so the format must allow trailing spaces, as JSON does.
+// A concurrent reader may see a mix of the old and the new content.
 func Overwrite(path string, text []byte) error {
 	done, err := writeInPlace(path, text)
 	if err == nil && !done {
