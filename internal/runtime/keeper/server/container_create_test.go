@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -30,7 +29,7 @@ func TestKilledBeforeThePIDIsRecorded(t *testing.T) {
 	if _, err := k.Client.Create(bounded(t), r); err != nil {
 		t.Fatal(err)
 	}
-	record := blockWriters(t, filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json"))
+	record := blockWriters(t, recordFile(k, r.ID))
 	if err := os.Remove(gate); err != nil {
 		t.Fatal(err)
 	}

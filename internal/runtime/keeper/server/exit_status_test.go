@@ -30,7 +30,7 @@ func TestExitStatusSurvivesUntilItIsRecorded(t *testing.T) {
 			sb := k.Sandbox(t)
 			crash(t, k, nil) // the next reaper does not inherit the sandbox, so it exits with the container
 			r := run(t, k, sb, "c", "exec sleep 1000")
-			pid, file := status(t, k, r.ID).PID, filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json")
+			pid, file := status(t, k, r.ID).PID, recordFile(k, r.ID)
 			running, err := os.ReadFile(file)
 			must(err)
 			kill := func() {
@@ -57,7 +57,7 @@ func TestExitStatusSurvivesUntilItIsRecorded(t *testing.T) {
 func TestAnInterruptedStartIsAStartError(t *testing.T) {
 	k := keepertest.Start(t, asOnOldKernels)
 	r := run(t, k, k.Sandbox(t), "c", "trap 'exit 255' TERM; echo ready; while :; do sleep 0.01; done")
-	file := filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json")
+	file := recordFile(k, r.ID)
 	running, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestKilledRightAfterAnExitIsRecorded(t *testing.T) {
 	k := keepertest.Start(t)
 	sb := k.Sandbox(t)
 	r := run(t, k, sb, "c", "exec sleep 1000")
-	pid, file := status(t, k, r.ID).PID, filepath.Join(k.RunDir, "keeper", "containers", r.ID, "state.json")
+	pid, file := status(t, k, r.ID).PID, recordFile(k, r.ID)
 	crash(t, k, func() {
 		if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 			t.Fatal(err)

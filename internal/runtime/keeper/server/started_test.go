@@ -9,6 +9,7 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // TestKilledInTheMiddleOfAStart checks that a keeper that exits while it starts a container has recorded its intent on disk; the
@@ -47,8 +48,7 @@ func TestKilledInTheMiddleOfAStart(t *testing.T) {
 			if _, err := k.Client.Create(bounded(t), r); err != nil {
 				t.Fatal(err)
 			}
-			dir := filepath.Join(k.RunDir, "keeper")
-			state := filepath.Join(dir, "containers", r.ID, "state.json")
+			state := recordFile(k, r.ID)
 			awaitPrepared(t, k, r.ID)
 			crash(t, k, func() {
 				record := containerRecordOf(t, state)
@@ -62,7 +62,7 @@ func TestKilledInTheMiddleOfAStart(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				came(t, filepath.Join(dir, "oci", r.ID, "exec.fifo"))
+				came(t, filepath.Join(k.RunDir, "keeper", "oci", r.ID, "exec.fifo"))
 			})
 			if st := wait(t, k, r.ID); st.State != keeper.Exited || st.ExitCode != 8 || st.StartError != "" || st.StartedAt.IsZero() {
 				t.Errorf("%+v", st)
@@ -74,13 +74,16 @@ func TestKilledInTheMiddleOfAStart(t *testing.T) {
 	}
 }
 
+func recordFile(k *keepertest.Real, id string) string {
+	return filepath.Join(k.RunDir, "keeper", "containers", id, "state.json")
+}
+
 // awaitPrepared waits until the container's record has a PID. The record is rewritten in place, so a read may be torn.
 func awaitPrepared(t testing.TB, k *keepertest.Real, id string) {
 	t.Helper()
 	keepertest.Eventually(t, "container prepared", func() bool {
 		var record struct{ PID int }
-		text, err := os.ReadFile(filepath.Join(k.RunDir, "keeper", "containers", id, "state.json"))
-		return err == nil && json.Unmarshal(text, &record) == nil && record.PID != 0
+		return atomicfile.ReadJSON(recordFile(k, id), &record) == nil && record.PID != 0
 	})
 }
 

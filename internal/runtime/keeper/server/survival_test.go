@@ -78,8 +78,9 @@ func newScene(t testing.TB, k *keepertest.Real) *scene {
 	return s
 }
 
-// crash kills the keeper between two lines of the printer, which continues while no keeper runs. A keeper that is killed
-// between reading and writing a line loses it; TestKilledAtRandom covers that case.
+// crash pauses the printer container until all its output is logged, kills the keeper, and resumes the container before
+// the next keeper starts. A keeper that is killed between reading and writing a line loses it; TestKilledAtRandom
+// tolerates that loss.
 func (s *scene) crash(t testing.TB, k *keepertest.Real) {
 	t.Helper()
 	hold := filepath.Join(k.Rootfs, "tmp", "hold")
