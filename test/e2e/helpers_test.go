@@ -43,14 +43,15 @@ func begin(t *testing.T) *session {
 	return s
 }
 
-// describeFailure logs what the pods of a failed test did.
+// describeFailure logs what the pods of a failed test did. The likely causes come first, because CI may truncate the output.
 func (s *session) describeFailure() {
 	if !s.Failed() {
 		return
 	}
+	warnings, _ := s.cluster.Kubectl(context.Background(), "-n", s.namespace, "events", "--types", "Warning")
 	logs, _ := s.cluster.Kubectl(context.Background(), "-n", s.namespace, "logs", "-l", "app", "--all-containers", "--prefix", "--tail", "5")
 	pods, _ := s.cluster.Kubectl(context.Background(), "-n", s.namespace, "describe", "pods")
-	s.Log(logs, pods, tail(filepath.Join(s.cluster.Data, "log", "proa.log"), 30), tail(filepath.Join(s.cluster.Data, "log", "keeper.log"), 30))
+	s.Log(warnings, tail(filepath.Join(s.cluster.Data, "log", "proa.log"), 30), tail(filepath.Join(s.cluster.Data, "log", "keeper.log"), 30), logs, pods)
 }
 
 // tail returns the last lines of a log file.
