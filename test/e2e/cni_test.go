@@ -97,7 +97,7 @@ func TestCNIPlugins(t *testing.T) {
 	})
 	p.configure(t, bridgeNetwork)
 
-	web := strings.Replace(busybox("web", httpd, ""), "    image:", "    readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}\n    ports: [{containerPort: 8080, hostPort: 38911}]\n    image:", 1)
+	web := strings.Replace(busybox("web", httpd, ""), "    image:", "    readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}\n    ports: [{containerPort: 8080, hostPort: 28911}]\n    image:", 1)
 	s.apply(friendsOfWeb + "---" + web + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1) + "---" + busybox("friend", shell, "") + "---" + busybox("stranger", shell, ""))
 	before := s.ready("web")
 	s.ready("friend")
@@ -114,7 +114,7 @@ func TestCNIPlugins(t *testing.T) {
 				t.Errorf("a stranger reaches %s", to)
 			}
 		}
-		s.responses("http://"+before.Status.HostIP+":38911", "web")
+		s.responses("http://"+before.Status.HostIP+":28911", "web")
 	}
 	allReach()
 	if got := len(p.leased(t)); got != 3 {

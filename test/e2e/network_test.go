@@ -109,7 +109,7 @@ func TestHostNamespaces(t *testing.T) {
 func TestNodeRejectsHostPortInUse(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
-	ports := "    ports: [{containerPort: 80, hostPort: 38902}]\n"
+	ports := "    ports: [{containerPort: 80, hostPort: 28902}]\n"
 	s.apply(strings.Replace(busybox("first", "sleep 3600", ""), "    image:", ports+"    image:", 1))
 	s.ready("first")
 	s.apply(strings.Replace(busybox("second", "sleep 3600", "  nodeName: "+s.node()), "    image:", ports+"    image:", 1))

@@ -212,7 +212,7 @@ kind: Pod
 metadata: {name: hostport, namespace: NAMESPACE}
 spec:
   terminationGracePeriodSeconds: 1
-  containers: [{name: c, image: "nginx:1.14.2", ports: [{containerPort: 80, hostPort: 38901}]}]
+  containers: [{name: c, image: "nginx:1.14.2", ports: [{containerPort: 80, hostPort: 28901}]}]
 ---
 apiVersion: v1
 kind: Pod
@@ -227,13 +227,13 @@ spec:
 	if p.Status.PodIP != p.Status.HostIP {
 		t.Errorf("pod IP %s on host %s", p.Status.PodIP, p.Status.HostIP)
 	}
-	s.contains(s.kubectl("exec", "hostnet", "--", "wget", "-qO-", "http://127.0.0.1:38901/"), "Welcome to nginx!")
+	s.contains(s.kubectl("exec", "hostnet", "--", "wget", "-qO-", "http://127.0.0.1:28901/"), "Welcome to nginx!")
 	s.apply(`
 apiVersion: v1
 kind: Pod
 metadata: {name: second, namespace: NAMESPACE}
 spec:
-  containers: [{name: c, image: "nginx:1.14.2", ports: [{containerPort: 80, hostPort: 38901}]}]
+  containers: [{name: c, image: "nginx:1.14.2", ports: [{containerPort: 80, hostPort: 28901}]}]
 `)
 	s.until("the scheduler reports the reason", func() bool {
 		return strings.Contains(s.kubectl("describe", "pod", "second"), "1 node(s) didn't have free ports for the requested pod ports")

@@ -184,7 +184,7 @@ metadata: {name: disk, namespace: NAMESPACE}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 `)
 	s.apply(strings.Replace(busybox("stores", "echo kept > /disk/file; "+shell, on("second", "  volumes: [{name: disk, persistentVolumeClaim: {claimName: disk}}]")),
-		"    image:", "    volumeMounts: [{name: disk, mountPath: /disk}]\n    ports: [{containerPort: 8080, hostPort: 38910}]\n    image:", 1))
+		"    image:", "    volumeMounts: [{name: disk, mountPath: /disk}]\n    ports: [{containerPort: 8080, hostPort: 28910}]\n    image:", 1))
 	s.ready("stores")
 	volume := s.kubectl("get", "pvc", "disk", "-o", "jsonpath={.spec.volumeName}")
 	data, err := os.ReadFile(filepath.Join(second.Data, "storage", volume, "file"))
