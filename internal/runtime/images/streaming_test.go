@@ -3,6 +3,7 @@ package images_test
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -205,28 +206,32 @@ func TestALargeLayerIsFetchedInRanges(t *testing.T) {
 	}
 }
 
+// embedBaseLayer copies the lowest layer into its descriptor in the manifest.
+func embedBaseLayer(b *imagetest.Built) *imagetest.Built {
+	base := b.Blobs[slices.IndexFunc(b.Blobs, func(blob imagetest.Blob) bool { return blob.Digest == b.LayerDigests()[0] })]
+	embedded := fmt.Appendf(nil, `%q,"data":%q`, base.Digest, base64.StdEncoding.EncodeToString(base.Data))
+	b.Target.Data = bytes.Replace(b.Target.Data, fmt.Appendf(nil, "%q", base.Digest), embedded, 1)
+	b.Target.Digest = b.Target.Digest.Algorithm().FromBytes(b.Target.Data)
+	return b
+}
+
 func TestASmallImageDoesNotWaitForALargeOne(t *testing.T) {
 	base := imagetest.Layer{{Path: "base"}}
 	large := imagetest.Image{Layers: []imagetest.Layer{base}}
 	for i := range byte(12) {
 		large.Layers = append(large.Layers, imagetest.Layer{{Path: "big", Body: randomBytes(i, 64<<10)}})
 	}
-	s, reg := open(t), newFakeRegistry(t, build(t, large))
+	// Layers compete for connections in no fixed order. The embedded base needs none, so the held layers cannot block it.
+	s, reg := open(t), newFakeRegistry(t, embedBaseLayer(build(t, large)))
 	hold := make(chan struct{})
 	var held atomic.Int32
-	var baseServed atomic.Bool // before that, held layers could take all of the pull's connections
-	baseLayer := build(t, large).LayerDigests()[0]
 	reg.set(func() {
-		reg.blob = func(w http.ResponseWriter, r *http.Request, data []byte) bool {
+		reg.blob = func(w http.ResponseWriter, _ *http.Request, data []byte) bool {
 			w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 			w.Write(data[:len(data)/2])
-			if filepath.Base(r.URL.Path) == baseLayer.String() {
-				baseServed.Store(true)
-			} else if len(data) > 64<<10 && baseServed.Load() {
-				w.(http.Flusher).Flush()
-				held.Add(1)
-				<-hold
-			}
+			w.(http.Flusher).Flush()
+			held.Add(1)
+			<-hold
 			w.Write(data[len(data)/2:])
 			return true
 		}
