@@ -109,6 +109,7 @@ func (l *download) fetch(ctx context.Context) error {
 	l.tracker.downloaded(start)
 	size := l.desc.Size
 	if int64(len(l.desc.Data)) == size { // the blob is embedded in the manifest
+		l.tracker.downloaded(size - start)
 		return l.spool.write(l.desc.Data, 0, 0)
 	}
 	length := max(minRange, size/maxRanges)

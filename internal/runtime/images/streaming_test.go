@@ -3,6 +3,7 @@ package images_test
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
@@ -215,6 +217,20 @@ func embedBaseLayer(b *imagetest.Built) *imagetest.Built {
 	return b
 }
 
+func TestAnEmbeddedLayerCountsAsDownloaded(t *testing.T) {
+	reg := newFakeRegistry(t, embedBaseLayer(big(t, 1<<10)))
+	subscribed, subscribe := context.WithCancel(t.Context())
+	defer subscribe()
+	reg.set(func() { // a pull starts before its caller subscribes to the progress
+		reg.manifest = func(http.ResponseWriter, *http.Request) bool { <-subscribed.Done(); return false }
+	})
+	var stages []images.Stage
+	options := images.PullOptions{Progress: func(p images.Progress) { subscribe(); stages = append(stages, p.Stage) }}
+	if _, err := open(t).Pull(t.Context(), reg.ref(), options); err != nil || !slices.Contains(stages, images.Unpacking) {
+		t.Errorf("stages %v: %v", stages, err)
+	}
+}
+
 func TestASmallImageDoesNotWaitForALargeOne(t *testing.T) {
 	base := imagetest.Layer{{Path: "base"}}
 	large := imagetest.Image{Layers: []imagetest.Layer{base}}
@@ -228,11 +244,19 @@ func TestASmallImageDoesNotWaitForALargeOne(t *testing.T) {
 	reg.set(func() {
 		reg.blob = func(w http.ResponseWriter, _ *http.Request, data []byte) bool {
 			w.Header().Set("Content-Length", strconv.Itoa(len(data)))
-			w.Write(data[:len(data)/2])
-			w.(http.Flusher).Flush()
 			held.Add(1)
-			<-hold
-			w.Write(data[len(data)/2:])
+			// Progress is reported only while data arrives, so a held layer trickles.
+			for n := 32 << 10; len(data) > 0; {
+				w.Write(data[:n])
+				w.(http.Flusher).Flush()
+				data = data[n:]
+				select {
+				case <-hold:
+					n = len(data)
+				case <-time.After(200 * time.Millisecond):
+					n = 1
+				}
+			}
 			return true
 		}
 	})
@@ -247,7 +271,7 @@ func TestASmallImageDoesNotWaitForALargeOne(t *testing.T) {
 	var p images.Progress
 	eventually(t, func() bool {
 		p, _ = s.PullProgress(reg.ref())
-		return held.Load() == 4 && p.Downloaded > 0
+		return held.Load() == 4 && p.Downloaded >= 4*32<<10
 	}, func() string { return fmt.Sprintf("%d downloads run; progress: %+v", held.Load(), p) })
 	if p.Stage != images.Downloading || p.Downloaded >= p.Total {
 		t.Errorf("progress of the large image: %+v", p)
