@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -81,8 +82,17 @@ func TestARolledBackMemberIsFencedWhicheverStartsFirst(t *testing.T) {
 	t.Cleanup(func() { <-failed })
 }
 
+// It is not parallel: between fork and exec, the child would hold other tests' listeners and directory locks.
 func TestARollbackThatOnlyRaftNoticesIsNoPanic(t *testing.T) {
-	t.Parallel()
+	// A stuck member runs until its process exits, and panics up to 30 s after its directory is removed.
+	if os.Getenv("PROA_TEST_CHILD") == "" {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
+		cmd.Env = append(os.Environ(), "PROA_TEST_CHILD=1")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return
+	}
 	_, _, old := rollBackLast(t, false)
 	s, err := Start(t.Context(), atSameAddress(t, old))
 	if err == nil { // a new leader has no expectations, and sends the missing entries
