@@ -82,9 +82,9 @@ func TestARolledBackMemberIsFencedWhicheverStartsFirst(t *testing.T) {
 	t.Cleanup(func() { <-failed })
 }
 
+// This test runs in a child process, because a stuck member cannot be stopped and panics once its directory is removed.
 // It is not parallel: between fork and exec, the child would hold other tests' listeners and directory locks.
 func TestARollbackThatOnlyRaftNoticesIsNoPanic(t *testing.T) {
-	// A stuck member runs until its process exits, and panics up to 30 s after its directory is removed.
 	if os.Getenv("PROA_TEST_CHILD") == "" {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
 		cmd.Env = append(os.Environ(), "PROA_TEST_CHILD=1")

@@ -2,7 +2,6 @@ package images_test
 
 import (
 	"archive/tar"
-	"bytes"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,8 +20,7 @@ func TestHostileManifestsAreRejected(t *testing.T) {
 	for _, valid := range []digest.Digest{img.Config.Digest, img.LayerDigests()[0]} {
 		for _, malformed := range []string{"", "no-colon", "unknown:0123", "sha256:../../x"} {
 			hostile := *img
-			hostile.Target.Data = bytes.ReplaceAll(img.Target.Data, []byte(valid), []byte(malformed))
-			hostile.Target.Digest, hostile.Target.Size = digest.FromBytes(hostile.Target.Data), int64(len(hostile.Target.Data))
+			replaceInManifest(t, &hostile.Target, valid.String(), malformed)
 			if _, err := open(t).Pull(t.Context(), newFakeRegistry(t, &hostile).ref(), images.PullOptions{}); err == nil {
 				t.Errorf("digest %q was accepted", malformed)
 			}

@@ -186,13 +186,9 @@ func forged(t *testing.T, layer []byte, diffID digest.Digest) *imagetest.Built {
 			data = bytes.Replace(old.Data, []byte(b.DiffIDs[0]), []byte(diffID), 1)
 		}
 		b.Blobs[i].Data, b.Blobs[i].Digest = data, digest.FromBytes(data)
-		describe := func(blob imagetest.Blob) []byte { return fmt.Appendf(nil, `%q,"size":%d`, blob.Digest, len(blob.Data)) }
-		if !bytes.Contains(b.Target.Data, describe(old)) {
-			t.Fatalf("no %s in %s", describe(old), b.Target.Data)
-		}
-		b.Target.Data = bytes.Replace(b.Target.Data, describe(old), describe(b.Blobs[i]), 1)
+		describe := func(blob imagetest.Blob) string { return fmt.Sprintf(`%q,"size":%d`, blob.Digest, len(blob.Data)) }
+		replaceInManifest(t, &b.Target, describe(old), describe(b.Blobs[i]))
 	}
-	b.Target.Digest = digest.FromBytes(b.Target.Data)
 	return b
 }
 

@@ -100,6 +100,16 @@ func (f *fakeRegistry) serveBlob(w http.ResponseWriter, r *http.Request, blob fu
 	http.NotFound(w, r)
 }
 
+// replaceInManifest replaces text that must occur in the manifest, and updates the manifest's digest and size.
+func replaceInManifest(t *testing.T, manifest *imagetest.Blob, from, to string) {
+	t.Helper()
+	if !bytes.Contains(manifest.Data, []byte(from)) {
+		t.Fatalf("no %s in %s", from, manifest.Data)
+	}
+	manifest.Data = bytes.ReplaceAll(manifest.Data, []byte(from), []byte(to))
+	manifest.Digest, manifest.Size = manifest.Digest.Algorithm().FromBytes(manifest.Data), int64(len(manifest.Data))
+}
+
 // big is an image with one layer of some megabytes that don't compress.
 func big(t *testing.T, size int) *imagetest.Built {
 	t.Helper()

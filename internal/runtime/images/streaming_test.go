@@ -2,7 +2,6 @@ package images_test
 
 import (
 	"archive/tar"
-	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -154,8 +153,7 @@ func TestALayerWithWrongDigestsIsNeverCommitted(t *testing.T) {
 	// The manifest of one image with the config of another.
 	other := build(t, imagetest.Image{Layers: []imagetest.Layer{layer("base"), layer("pot")}})
 	mixed := *built
-	mixed.Target.Data = bytes.Replace(built.Target.Data, []byte(built.ID()), []byte(other.ID()), 1)
-	mixed.Target.Digest = mixed.Target.Digest.Algorithm().FromBytes(mixed.Target.Data)
+	replaceInManifest(t, &mixed.Target, built.ID(), other.ID())
 	mixed.Blobs = append(slices.Clone(built.Blobs), other.Config)
 	if _, err := s.Pull(t.Context(), newFakeRegistry(t, &mixed).ref(), images.PullOptions{}); !errors.Is(err, images.ErrCorrupt) || !strings.Contains(err.Error(), "diff ID") {
 		t.Errorf("wrong diff ID: %v", err)
@@ -209,16 +207,16 @@ func TestALargeLayerIsFetchedInRanges(t *testing.T) {
 }
 
 // embedBaseLayer copies the lowest layer into its descriptor in the manifest.
-func embedBaseLayer(b *imagetest.Built) *imagetest.Built {
+func embedBaseLayer(t *testing.T, b *imagetest.Built) *imagetest.Built {
+	t.Helper()
 	base := b.Blobs[slices.IndexFunc(b.Blobs, func(blob imagetest.Blob) bool { return blob.Digest == b.LayerDigests()[0] })]
-	embedded := fmt.Appendf(nil, `%q,"data":%q`, base.Digest, base64.StdEncoding.EncodeToString(base.Data))
-	b.Target.Data = bytes.Replace(b.Target.Data, fmt.Appendf(nil, "%q", base.Digest), embedded, 1)
-	b.Target.Digest = b.Target.Digest.Algorithm().FromBytes(b.Target.Data)
+	quoted := strconv.Quote(base.Digest.String())
+	replaceInManifest(t, &b.Target, quoted, fmt.Sprintf(`%s,"data":%q`, quoted, base64.StdEncoding.EncodeToString(base.Data)))
 	return b
 }
 
 func TestAnEmbeddedLayerCountsAsDownloaded(t *testing.T) {
-	reg := newFakeRegistry(t, embedBaseLayer(big(t, 1<<10)))
+	reg := newFakeRegistry(t, embedBaseLayer(t, big(t, 1<<10)))
 	subscribed, subscribe := context.WithCancel(t.Context())
 	defer subscribe()
 	reg.set(func() { // a pull starts before its caller subscribes to the progress
@@ -238,14 +236,14 @@ func TestASmallImageDoesNotWaitForALargeOne(t *testing.T) {
 		large.Layers = append(large.Layers, imagetest.Layer{{Path: "big", Body: randomBytes(i, 64<<10)}})
 	}
 	// Layers compete for connections in no fixed order. The embedded base needs none, so the held layers cannot block it.
-	s, reg := open(t), newFakeRegistry(t, embedBaseLayer(build(t, large)))
+	s, reg := open(t), newFakeRegistry(t, embedBaseLayer(t, build(t, large)))
 	hold := make(chan struct{})
 	var held atomic.Int32
 	reg.set(func() {
 		reg.blob = func(w http.ResponseWriter, _ *http.Request, data []byte) bool {
 			w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 			held.Add(1)
-			// Progress is reported only while data arrives, so a held layer trickles.
+			// Progress is reported only while data arrives, so send 32 KiB, then single bytes until hold is closed.
 			for n := 32 << 10; len(data) > 0; {
 				w.Write(data[:n])
 				w.(http.Flusher).Flush()
@@ -277,7 +275,9 @@ func TestASmallImageDoesNotWaitForALargeOne(t *testing.T) {
 		t.Errorf("progress of the large image: %+v", p)
 	}
 	small := newFakeRegistry(t, build(t, imagetest.Image{Layers: []imagetest.Layer{base, {{Path: "a"}}, {{Path: "b"}}}}))
-	if _, err := s.Pull(t.Context(), small.ref(), images.PullOptions{}); err != nil {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := s.Pull(ctx, small.ref(), images.PullOptions{}); err != nil {
 		t.Error(err)
 	}
 }
