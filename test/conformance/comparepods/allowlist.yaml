@@ -33,10 +33,6 @@
   key: "^prefix: process Cap(Bnd|Eff|Prm)$"
   upstream: a80425fb$
   proa: a80425db$
-- reason: Containers inherit nothing from the caller. Upstream's inherit that signal 32 is ignored if the test was started by make.
-  key: ": process SigIgn$"
-  upstream: ^0000000080000000$
-  proa: ^0000000000000000$
 - reason: pause has no supplementary groups.
   key: ": pid 1 Groups$"
   upstream: ^[\d ]+$

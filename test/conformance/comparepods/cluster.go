@@ -69,7 +69,7 @@ func (j job) startUpstream(registry string) error {
 	}
 	files := upstreamFiles(registry)
 	files["/etc/kubernetes/key.pem"] = string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
-	if err := errors.Join(writeFiles(files), shell("/", upstreamScript)); err != nil {
+	if err := errors.Join(writeFiles(files), shell("/", upstreamScript), resetIgnoredSignals()); err != nil {
 		return err
 	}
 	go preventStarvation()
