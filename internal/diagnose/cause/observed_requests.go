@@ -63,7 +63,7 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 		}
 	}
 	s.Reason, s.What = "APIRequestDenied", "is forbidden to "+explain.Enumerate(sets.List(texts))
-	near, correction := e.nearBinding(p, account, latest)
+	near, correction := e.nearBindings(p, account, latest)
 	s.Because = lines(fmt.Sprintf("no role of its service account %s/%s allows that", account.Namespace, account.Name), near)
 	var objects []any
 	for _, namespace := range slices.Sorted(maps.Keys(rules)) {
@@ -131,28 +131,28 @@ func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) 
 	}
 }
 
-// nearBinding describes a binding that seems meant to allow a request, if there is one, and how to make it do so.
-func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
+// nearBindings describes the bindings that seem meant to allow a request, and how to correct the likeliest one. The
+// account's own bindings come first, because another account's may belong to an unrelated application.
+func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
+	var dangling, outOfScope, insufficient, foreign string
 	var bound []string
 	check := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) {
 		for _, s := range subjects {
 			s.Namespace = cmp.Or(s.Namespace, b.GetNamespace())
-			if because != "" || s.Kind != account.Kind || s.Namespace != account.Namespace && (s.Name != account.Name || s.Name == "default") {
+			if s.Kind != account.Kind || s.Namespace != account.Namespace && (s.Name != account.Name || s.Name == "default") {
 				continue
 			}
 			rules, absent := e.rulesOfRole(b.GetNamespace(), role)
 			inScope := b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
 			switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
 			case s == account && absent:
-				because = fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name)
-				remedy = "create that role, or recreate the binding with the right roleRef"
+				dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name))
 			case s == account && covers && !inScope:
-				because = fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace())
+				outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace()))
 			case s == account && !covers:
 				bound = append(bound, strings.ToLower(role.Kind)+"/"+role.Name)
 			case s != account && covers && inScope:
-				because = fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), s.Namespace, s.Name)
-				remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
+				foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), s.Namespace, s.Name))
 			}
 		}
 	}
@@ -164,10 +164,16 @@ func (e *engine) nearBinding(p *v1.Pod, account rbacv1.Subject, r observation.Re
 			check(b, b.RoleRef, b.Subjects)
 		}
 	}
-	if because == "" && len(bound) > 0 {
-		because = "it is bound to " + explain.Enumerate(bound)
+	if len(bound) > 0 {
+		insufficient = "it is bound to " + explain.Enumerate(bound)
 	}
-	return because, remedy
+	switch {
+	case dangling != "":
+		remedy = "create that role, or recreate the binding with the right roleRef"
+	case foreign != "" && outOfScope == "":
+		remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
+	}
+	return lines(insufficient, dangling, outOfScope, foreign), remedy
 }
 
 func (e *engine) rulesOfRole(namespace string, ref rbacv1.RoleRef) (rules []rbacv1.PolicyRule, absent bool) {

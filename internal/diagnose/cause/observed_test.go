@@ -35,6 +35,13 @@ func TestObservationsAreEvidence(t *testing.T) {
 	request := func(resource string) observation.Failure {
 		return observation.Failure{Kind: observation.Forbidden, Request: observation.Request{ServiceAccount: "sa", Verb: "get", Resource: resource, Namespace: "shop", Name: "one"}}
 	}
+	const clusterRole = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: %[1]s}, rules: [{apiGroups: [""], resources: [%[1]s], verbs: [get]}]}`
+	// bindings binds roles to the pod's account and to an account of the same name in another namespace.
+	bindings := func(own, other string) []string {
+		const binding = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: %[1]s},
+			roleRef: {kind: ClusterRole, name: %[2]s}, subjects: [{kind: ServiceAccount, name: sa, namespace: %[1]s}]}`
+		return []string{fmt.Sprintf(clusterRole, "pods"), fmt.Sprintf(clusterRole, "secrets"), fmt.Sprintf(binding, "data", other), fmt.Sprintf(binding, "shop", own)}
+	}
 	here, elsewhere := fmt.Sprintf(service, "shop"), fmt.Sprintf(service, "data")
 	for title, c := range map[string]struct {
 		status, log, forbidden string
@@ -62,6 +69,8 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"a deleted policy":            {status: crashed, seen: packet(observation.Dropped, "10.42.0.9:5432"), objects: []string{backend}, never: `ConnectionDropped`},
 		"an unreadable destination":   {status: crashed, seen: packet(observation.Dropped, "10.42.0.9:5432"), forbidden: "Pod", want: `ConnectionDropped`, never: `ipBlock`},
 		"the smallest role":           {status: crashed, seen: request("secrets"), want: `kind: Role\n.*resourceNames:\s+- one\s+resources:\s+- secrets\s+verbs:\s+- get\n---`},
+		"own roles come first":        {status: crashed, seen: request("secrets"), objects: bindings("pods", "secrets"), want: `bound to clusterrole/pods\n.*account data/sa.*binding's subject`},
+		"a missing role comes first":  {status: crashed, seen: request("secrets"), objects: bindings("typo", "secrets"), want: `"typo", which does not exist.*create that role`, never: `binding's subject`},
 		"no wildcard role":            {status: crashed, seen: request("*"), want: `APIRequestDenied`, never: `kind: Role`},
 		"names stay text":             {status: crashed, seen: request("a\nb\x1b"), want: `APIRequestDenied`, never: "a\nb|\x1b|kind: Role"},
 		"a probed system call":        {status: crashed, seen: observation.Failure{Kind: observation.Syscall, Container: "c", Name: "io_uring_setup"}, want: `^error Crash`},
