@@ -13,6 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apiserver/pkg/authentication/serviceaccount"
 	"k8s.io/component-helpers/auth/rbac/validation"
 	"sigs.k8s.io/yaml"
 
@@ -135,25 +136,23 @@ func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) 
 // account's own bindings come first, because another account's may belong to an unrelated application.
 func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
 	var dangling, outOfScope, insufficient, foreign string
-	var bound []string
+	bound := sets.New[string]()
 	check := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) {
-		for _, s := range subjects {
-			s.Namespace = cmp.Or(s.Namespace, b.GetNamespace())
-			if s.Kind != account.Kind || s.Namespace != account.Namespace && (s.Name != account.Name || s.Name == "default") {
-				continue
-			}
-			rules, absent := e.rulesOfRole(b.GetNamespace(), role)
-			inScope := b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
-			switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
-			case s == account && absent:
-				dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name))
-			case s == account && covers && !inScope:
-				outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace()))
-			case s == account && !covers:
-				bound = append(bound, strings.ToLower(role.Kind)+"/"+role.Name)
-			case s != account && covers && inScope:
-				foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), s.Namespace, s.Name))
-			}
+		subject, found := nearestSubject(account, b.GetNamespace(), subjects)
+		if !found {
+			return
+		}
+		rules, absent := e.rulesOfRole(b.GetNamespace(), role)
+		own, inScope := subject == account, b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
+		switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
+		case own && absent:
+			dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name))
+		case own && covers && !inScope:
+			outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace()))
+		case own && !covers:
+			bound.Insert(strings.ToLower(role.Kind) + "/" + role.Name)
+		case !own && covers && inScope:
+			foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), subject.Namespace, subject.Name))
 		}
 	}
 	for _, b := range (kind[*rbacv1.RoleBinding]{Group: rbacv1.GroupName, Kind: "RoleBinding"}).hints(e, p.Namespace) {
@@ -165,7 +164,7 @@ func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.R
 		}
 	}
 	if len(bound) > 0 {
-		insufficient = "it is bound to " + explain.Enumerate(bound)
+		insufficient = "it is bound to " + explain.Enumerate(sets.List(bound))
 	}
 	switch {
 	case dangling != "":
@@ -174,6 +173,23 @@ func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.R
 		remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
 	}
 	return lines(insufficient, dangling, outOfScope, foreign), remedy
+}
+
+// nearestSubject returns account if the subjects of a binding in namespace include it, and otherwise the first service
+// account that could be mistaken for it. It ignores system:authenticated, which says nothing about one application.
+func nearestSubject(account rbacv1.Subject, namespace string, subjects []rbacv1.Subject) (nearest rbacv1.Subject, found bool) {
+	for _, s := range subjects {
+		s.Namespace = cmp.Or(s.Namespace, namespace)
+		switch {
+		case s == account,
+			s.Kind == rbacv1.UserKind && serviceaccount.MatchesUsername(account.Namespace, account.Name, s.Name),
+			s.Kind == rbacv1.GroupKind && slices.Contains(serviceaccount.MakeGroupNames(account.Namespace), s.Name):
+			return account, true
+		case !found && s.Kind == account.Kind && (s.Namespace == account.Namespace || s.Name == account.Name && s.Name != "default"):
+			nearest, found = s, true
+		}
+	}
+	return nearest, found
 }
 
 func (e *engine) rulesOfRole(namespace string, ref rbacv1.RoleRef) (rules []rbacv1.PolicyRule, absent bool) {

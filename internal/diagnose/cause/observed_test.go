@@ -42,6 +42,16 @@ func TestObservationsAreEvidence(t *testing.T) {
 			roleRef: {kind: ClusterRole, name: %[2]s}, subjects: [{kind: ServiceAccount, name: sa, namespace: %[1]s}]}`
 		return []string{fmt.Sprintf(clusterRole, "pods"), fmt.Sprintf(clusterRole, "secrets"), fmt.Sprintf(binding, "data", other), fmt.Sprintf(binding, "shop", own)}
 	}
+	roleBinding := func(role, subjects string) []string {
+		return append(bindings("pods", "secrets")[:3], fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding,
+			metadata: {name: own, namespace: shop}, roleRef: {kind: ClusterRole, name: %s}, subjects: [%s]}`, role, subjects))
+	}
+	const (
+		account = `{kind: ServiceAccount, name: sa}`
+		user    = `{kind: User, name: "system:serviceaccount:shop:sa"}`
+	)
+	remote := request("secrets")
+	remote.Request.Namespace = "data"
 	here, elsewhere := fmt.Sprintf(service, "shop"), fmt.Sprintf(service, "data")
 	for title, c := range map[string]struct {
 		status, log, forbidden string
@@ -71,6 +81,11 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"the smallest role":           {status: crashed, seen: request("secrets"), want: `kind: Role\n.*resourceNames:\s+- one\s+resources:\s+- secrets\s+verbs:\s+- get\n---`},
 		"own roles come first":        {status: crashed, seen: request("secrets"), objects: bindings("pods", "secrets"), want: `bound to clusterrole/pods\n.*account data/sa.*binding's subject`},
 		"a missing role comes first":  {status: crashed, seen: request("secrets"), objects: bindings("typo", "secrets"), want: `"typo", which does not exist.*create that role`, never: `binding's subject`},
+		"a binding by user name":      {status: crashed, seen: request("secrets"), objects: roleBinding("pods", user), want: `bound to clusterrole/pods\n`},
+		"a binding by group":          {status: crashed, seen: request("secrets"), objects: roleBinding("pods", `{kind: Group, name: "system:serviceaccounts:shop"}`), want: `bound to clusterrole/pods\n`},
+		"another namespace's group":   {status: crashed, seen: request("secrets"), objects: roleBinding("pods", `{kind: Group, name: "system:serviceaccounts:data"}`), want: `APIRequestDenied`, never: `bound to`},
+		"a role is listed once":       {status: crashed, seen: request("secrets"), objects: roleBinding("pods", account+","+account), want: `bound to clusterrole/pods\n`},
+		"a binding out of scope":      {status: crashed, seen: remote, objects: roleBinding("secrets", account), want: `only within namespace shop\n.*account data/sa`, never: `binding's subject`},
 		"no wildcard role":            {status: crashed, seen: request("*"), want: `APIRequestDenied`, never: `kind: Role`},
 		"names stay text":             {status: crashed, seen: request("a\nb\x1b"), want: `APIRequestDenied`, never: "a\nb|\x1b|kind: Role"},
 		"a probed system call":        {status: crashed, seen: observation.Failure{Kind: observation.Syscall, Container: "c", Name: "io_uring_setup"}, want: `^error Crash`},
