@@ -147,11 +147,12 @@ func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.R
 		switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
 		case own && absent:
 			dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name))
+			remedy = cmp.Or(remedy, fmt.Sprintf("create the missing role, or recreate %s with the right roleRef", refOf(b)))
 		case own && covers && !inScope:
 			outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace()))
 		case own && !covers:
 			bound.Insert(strings.ToLower(role.Kind) + "/" + role.Name)
-		case !own && covers && inScope:
+		case !own && covers && inScope && b.GetLabels()["kubernetes.io/bootstrapping"] != "rbac-defaults": // never suggest a controller's identity
 			foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), subject.Namespace, subject.Name))
 		}
 	}
@@ -166,24 +167,21 @@ func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.R
 	if len(bound) > 0 {
 		insufficient = "it is bound to " + explain.Enumerate(sets.List(bound))
 	}
-	switch {
-	case dangling != "":
-		remedy = "create that role, or recreate the binding with the right roleRef"
-	case foreign != "" && outOfScope == "":
+	if foreign != "" && dangling == "" && outOfScope == "" {
 		remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
 	}
 	return lines(insufficient, dangling, outOfScope, foreign), remedy
 }
 
 // nearestSubject returns account if the subjects of a binding in namespace include it, and otherwise the first service
-// account that could be mistaken for it. It ignores system:authenticated, which says nothing about one application.
+// account that could be mistaken for it. It ignores cluster-wide groups, which say nothing about one application.
 func nearestSubject(account rbacv1.Subject, namespace string, subjects []rbacv1.Subject) (nearest rbacv1.Subject, found bool) {
 	for _, s := range subjects {
 		s.Namespace = cmp.Or(s.Namespace, namespace)
 		switch {
 		case s == account,
 			s.Kind == rbacv1.UserKind && serviceaccount.MatchesUsername(account.Namespace, account.Name, s.Name),
-			s.Kind == rbacv1.GroupKind && slices.Contains(serviceaccount.MakeGroupNames(account.Namespace), s.Name):
+			s.Kind == rbacv1.GroupKind && s.Name == serviceaccount.MakeNamespaceGroupName(account.Namespace):
 			return account, true
 		case !found && s.Kind == account.Kind && (s.Namespace == account.Namespace || s.Name == account.Name && s.Name != "default"):
 			nearest, found = s, true

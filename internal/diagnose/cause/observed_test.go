@@ -49,6 +49,8 @@ func TestObservationsAreEvidence(t *testing.T) {
 	const (
 		account = `{kind: ServiceAccount, name: sa}`
 		user    = `{kind: User, name: "system:serviceaccount:shop:sa"}`
+		builtIn = `{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: signer, namespace: shop, labels: {kubernetes.io/bootstrapping: rbac-defaults}},
+			roleRef: {kind: ClusterRole, name: secrets}, subjects: [{kind: ServiceAccount, name: signer}]}`
 	)
 	remote := request("secrets")
 	remote.Request.Namespace = "data"
@@ -80,12 +82,14 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"an unreadable destination":   {status: crashed, seen: packet(observation.Dropped, "10.42.0.9:5432"), forbidden: "Pod", want: `ConnectionDropped`, never: `ipBlock`},
 		"the smallest role":           {status: crashed, seen: request("secrets"), want: `kind: Role\n.*resourceNames:\s+- one\s+resources:\s+- secrets\s+verbs:\s+- get\n---`},
 		"own roles come first":        {status: crashed, seen: request("secrets"), objects: bindings("pods", "secrets"), want: `bound to clusterrole/pods\n.*account data/sa.*binding's subject`},
-		"a missing role comes first":  {status: crashed, seen: request("secrets"), objects: bindings("typo", "secrets"), want: `"typo", which does not exist.*create that role`, never: `binding's subject`},
+		"a missing role comes first":  {status: crashed, seen: request("secrets"), objects: bindings("typo", "secrets"), want: `"typo", which does not exist.*create the missing role, or recreate clusterrolebinding/shop `, never: `binding's subject`},
 		"a binding by user name":      {status: crashed, seen: request("secrets"), objects: roleBinding("pods", user), want: `bound to clusterrole/pods\n`},
 		"a binding by group":          {status: crashed, seen: request("secrets"), objects: roleBinding("pods", `{kind: Group, name: "system:serviceaccounts:shop"}`), want: `bound to clusterrole/pods\n`},
 		"another namespace's group":   {status: crashed, seen: request("secrets"), objects: roleBinding("pods", `{kind: Group, name: "system:serviceaccounts:data"}`), want: `APIRequestDenied`, never: `bound to`},
 		"a role is listed once":       {status: crashed, seen: request("secrets"), objects: roleBinding("pods", account+","+account), want: `bound to clusterrole/pods\n`},
 		"a binding out of scope":      {status: crashed, seen: remote, objects: roleBinding("secrets", account), want: `only within namespace shop\n.*account data/sa`, never: `binding's subject`},
+		"a binding for all accounts":  {status: crashed, seen: request("secrets"), objects: roleBinding("typo", `{kind: Group, name: "system:serviceaccounts"}`), want: `binding's subject`, never: `typo`},
+		"a controller's binding":      {status: crashed, seen: request("secrets"), objects: append(bindings("pods", "secrets"), builtIn), want: `account data/sa`, never: `signer`},
 		"no wildcard role":            {status: crashed, seen: request("*"), want: `APIRequestDenied`, never: `kind: Role`},
 		"names stay text":             {status: crashed, seen: request("a\nb\x1b"), want: `APIRequestDenied`, never: "a\nb|\x1b|kind: Role"},
 		"a probed system call":        {status: crashed, seen: observation.Failure{Kind: observation.Syscall, Container: "c", Name: "io_uring_setup"}, want: `^error Crash`},
