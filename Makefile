@@ -79,12 +79,19 @@ down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
 # -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
-# test/e2e takes longest and often waits, so it starts first and the other packages run alongside it.
+# The e2e tests often wait, so four run even on two CPUs. Their clusters would starve an emulated VM, which therefore runs with the other packages.
 # Without PROA_TORTURE, TestRunbook checks only the runbook's structure.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
-	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m -skip '$(SLOW_E2E)' ./test/e2e $$(go list ./... | grep -v /test/torture)
+	go test -vet=off -timeout 50m -parallel 4 -skip '$(SLOW_E2E)' ./test/e2e
+	@$(MAKE) --no-print-directory -j2 test-packages test-vm
+
+.PHONY: test-packages test-vm
+test-packages:
+	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m -skip '$(SLOW_E2E)' $$(go list ./... | grep -v -e /test/torture -e '/test/e2e$$')
 	go test -vet=off ./test/torture -run '^TestRunbook$$'
+
+test-vm:
 	go run ./test/machine -part '^(start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
