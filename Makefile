@@ -79,7 +79,8 @@ down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
 # -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
-# The e2e tests often wait, so four run even on two CPUs. Their clusters would starve an emulated VM, which therefore runs with the other packages.
+# The e2e tests often wait, so four run in parallel, even on two CPUs. An emulated VM is several times slower alongside them,
+# so it runs afterwards, concurrently with the unit tests.
 # Without PROA_TORTURE, TestRunbook checks only the runbook's structure.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
