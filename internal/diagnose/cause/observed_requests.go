@@ -137,32 +137,37 @@ func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) 
 func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
 	var dangling, outOfScope, insufficient, foreign string
 	bound := sets.New[string]()
-	check := func(b Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) {
+	check := func(b Resource, roleRef rbacv1.RoleRef, subjects []rbacv1.Subject) {
 		subject, found := nearestSubject(account, b.GetNamespace(), subjects)
-		if !found {
+		if !found || subject != account && isBuiltInBinding(b) { // never suggest a controller's identity
 			return
 		}
-		rules, absent := e.rulesOfRole(b.GetNamespace(), role)
+		binding, role := refOf(b).From(p.Namespace), clusterRoles.ref("", roleRef.Name)
+		if roleRef.Kind == roles.Kind {
+			role = roles.ref(b.GetNamespace(), roleRef.Name)
+		}
+		rules, absent := e.rulesOfRole(role)
 		own, inScope := subject == account, b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
 		switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
 		case own && absent:
-			dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", refOf(b), role.Kind, role.Name))
-			remedy = cmp.Or(remedy, fmt.Sprintf("create the missing role, or recreate %s with the right roleRef", refOf(b)))
+			dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", binding, role.Kind, role.Name))
+			remedy = cmp.Or(remedy, fmt.Sprintf("create the missing role, or recreate %s with the right roleRef", binding))
 		case own && covers && !inScope:
-			outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", refOf(b), b.GetNamespace()))
+			outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", binding, b.GetNamespace()))
 		case own && !covers:
-			bound.Insert(strings.ToLower(role.Kind) + "/" + role.Name)
-		case !own && covers && inScope && b.GetLabels()["kubernetes.io/bootstrapping"] != "rbac-defaults": // never suggest a controller's identity
-			foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", refOf(b), subject.Namespace, subject.Name))
+			bound.Insert(role.From(p.Namespace))
+		case !own && covers && inScope:
+			foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", binding, subject.Namespace, subject.Name))
 		}
 	}
-	for _, b := range (kind[*rbacv1.RoleBinding]{Group: rbacv1.GroupName, Kind: "RoleBinding"}).hints(e, p.Namespace) {
-		check(b, b.RoleRef, b.Subjects)
-	}
-	for _, b := range (kind[*rbacv1.ClusterRoleBinding]{Group: rbacv1.GroupName, Kind: "ClusterRoleBinding"}).hints(e, "") {
-		if !strings.HasPrefix(b.Name, "system:") {
+	// Only RoleBindings in the request's namespace apply, but they are often created in the pod's by mistake.
+	for _, namespace := range slices.Compact([]string{cmp.Or(r.Namespace, p.Namespace), p.Namespace}) {
+		for _, b := range (kind[*rbacv1.RoleBinding]{Group: rbacv1.GroupName, Kind: "RoleBinding"}).hints(e, namespace) {
 			check(b, b.RoleRef, b.Subjects)
 		}
+	}
+	for _, b := range (kind[*rbacv1.ClusterRoleBinding]{Group: rbacv1.GroupName, Kind: "ClusterRoleBinding"}).hints(e, "") {
+		check(b, b.RoleRef, b.Subjects)
 	}
 	if len(bound) > 0 {
 		insufficient = "it is bound to " + explain.Enumerate(sets.List(bound))
@@ -190,11 +195,8 @@ func nearestSubject(account rbacv1.Subject, namespace string, subjects []rbacv1.
 	return nearest, found
 }
 
-func (e *engine) rulesOfRole(namespace string, ref rbacv1.RoleRef) (rules []rbacv1.PolicyRule, absent bool) {
-	if ref.Kind == clusterRoles.Kind {
-		namespace = ""
-	}
-	found, known := kind[Resource]{Group: rbacv1.GroupName, Kind: ref.Kind}.read(e, namespace, indexKey{name: ref.Name}, false)
+func (e *engine) rulesOfRole(ref explain.Ref) (rules []rbacv1.PolicyRule, absent bool) {
+	found, known := kind[Resource]{Group: ref.Group, Kind: ref.Kind}.read(e, ref.Namespace, indexKey{name: ref.Name}, false)
 	for _, role := range found {
 		switch role := role.(type) {
 		case *rbacv1.Role:

@@ -49,11 +49,21 @@ func TestObservationsAreEvidence(t *testing.T) {
 	const (
 		account = `{kind: ServiceAccount, name: sa}`
 		user    = `{kind: User, name: "system:serviceaccount:shop:sa"}`
+		addOn   = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: "system:metrics"},
+			roleRef: {kind: ClusterRole, name: typo}, subjects: [{kind: ServiceAccount, name: sa, namespace: shop}]}`
 		builtIn = `{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: signer, namespace: shop, labels: {kubernetes.io/bootstrapping: rbac-defaults}},
 			roleRef: {kind: ClusterRole, name: secrets}, subjects: [{kind: ServiceAccount, name: signer}]}`
 	)
 	remote := request("secrets")
 	remote.Request.Namespace = "data"
+	remoteBinding := func(role, subjectNamespace string) []string {
+		return []string{
+			`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: empty, namespace: data}}`,
+			`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: reader, namespace: data}, rules: [{apiGroups: [""], resources: [secrets], verbs: [get]}]}`,
+			fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: remote, namespace: data},
+				roleRef: {kind: Role, name: %s}, subjects: [{kind: ServiceAccount, name: sa, namespace: %q}]}`, role, subjectNamespace),
+		}
+	}
 	here, elsewhere := fmt.Sprintf(service, "shop"), fmt.Sprintf(service, "data")
 	for title, c := range map[string]struct {
 		status, log, forbidden string
@@ -90,6 +100,10 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"a binding out of scope":      {status: crashed, seen: remote, objects: roleBinding("secrets", account), want: `only within namespace shop\n.*account data/sa`, never: `binding's subject`},
 		"a binding for all accounts":  {status: crashed, seen: request("secrets"), objects: roleBinding("typo", `{kind: Group, name: "system:serviceaccounts"}`), want: `binding's subject`, never: `typo`},
 		"a controller's binding":      {status: crashed, seen: request("secrets"), objects: append(bindings("pods", "secrets"), builtIn), want: `account data/sa`, never: `signer`},
+		"a remote binding's subject":  {status: crashed, seen: remote, objects: remoteBinding("reader", ""), want: `rolebinding/remote in data allows it for service account data/sa.*binding's subject`},
+		"a missing remote role":       {status: crashed, seen: remote, objects: remoteBinding("typo", "shop"), want: `remote in data refers to the Role "typo".*recreate rolebinding/remote in data `},
+		"an insufficient remote role": {status: crashed, seen: remote, objects: remoteBinding("empty", "shop"), want: `bound to role/empty in data\n`},
+		"an add-on's own binding":     {status: crashed, seen: request("secrets"), objects: []string{addOn}, want: `system:metrics refers to the ClusterRole "typo"`},
 		"no wildcard role":            {status: crashed, seen: request("*"), want: `APIRequestDenied`, never: `kind: Role`},
 		"names stay text":             {status: crashed, seen: request("a\nb\x1b"), want: `APIRequestDenied`, never: "a\nb|\x1b|kind: Role"},
 		"a probed system call":        {status: crashed, seen: observation.Failure{Kind: observation.Syscall, Container: "c", Name: "io_uring_setup"}, want: `^error Crash`},

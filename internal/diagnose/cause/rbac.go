@@ -10,8 +10,7 @@ import (
 // binding checks that the role and the service accounts of a RoleBinding or ClusterRoleBinding exist.
 func (e *engine) binding(o Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) verdict {
 	v := verdict{state: "binds " + strings.ToLower(role.Kind) + "/" + role.Name}
-	if o.GetLabels()["kubernetes.io/bootstrapping"] != "" || strings.HasPrefix(o.GetName(), "system:") {
-		// Skip the built-in bindings. It is normal for them to refer to service accounts that do not exist.
+	if isBuiltInBinding(o) { // it is normal for these to refer to service accounts that do not exist
 		return v
 	}
 	const field = "the binding's roleRef, which requires recreating the binding"
@@ -27,4 +26,10 @@ func (e *engine) binding(o Resource, role rbacv1.RoleRef, subjects []rbacv1.Subj
 	}
 	v.findings = asWarnings(v.findings, "")
 	return v
+}
+
+// isBuiltInBinding reports whether a binding is part of the cluster rather than of an application. The API server labels
+// its own; those of add-ons such as CoreDNS have only the reserved prefix.
+func isBuiltInBinding(o Resource) bool {
+	return o.GetLabels()["kubernetes.io/bootstrapping"] != "" || strings.HasPrefix(o.GetName(), "system:")
 }
