@@ -79,15 +79,17 @@ down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
 # -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
-# The e2e tests often wait, so four run in parallel, even on two CPUs. An emulated VM is several times slower alongside them,
-# so it runs afterwards, concurrently with the unit tests.
+# The e2e tests often wait, so at least four run in parallel. An emulated VM is several times slower alongside them,
+# so it runs afterwards, concurrently with the unit tests. Both run even if an e2e test has failed.
 # Without PROA_TORTURE, TestRunbook checks only the runbook's structure.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
-	go test -vet=off -timeout 50m -parallel 4 -skip '$(SLOW_E2E)' ./test/e2e
-	@$(MAKE) --no-print-directory -j2 test-packages test-vm
+	@$(MAKE) --no-print-directory test-e2e; e2e=$$?; $(MAKE) --no-print-directory -j2 test-packages test-vm && exit $$e2e
 
-.PHONY: test-packages test-vm
+.PHONY: test-e2e test-packages test-vm
+test-e2e:
+	go test -vet=off -timeout 50m -parallel $$(($$(nproc) > 4 ? $$(nproc) : 4)) -skip '$(SLOW_E2E)' ./test/e2e
+
 test-packages:
 	PROA_SIM_SEEDS=2000 go test -vet=off -timeout 50m -skip '$(SLOW_E2E)' $$(go list ./... | grep -v -e /test/torture -e '/test/e2e$$')
 	go test -vet=off ./test/torture -run '^TestRunbook$$'
