@@ -201,6 +201,17 @@ cases:
   cause: 'get pods/log "backend"'
   advice: 'apply this role'
   apply: true
+- name: api-remote-subject
+  before:
+  - *other
+  - *account
+  objects:
+  - {<<: *role, metadata: {name: reader, namespace: NAMESPACE-b}}
+  - {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: reader, namespace: NAMESPACE-b}, roleRef: {kind: Role, name: reader}, subjects: [{kind: ServiceAccount, name: operator}]}
+  - {<<: *pod, spec: {<<: *quick, serviceAccountName: operator, containers: [{<<: *curl, args: ['$(API)/api/v1/namespaces/NAMESPACE-b/pods && exec sleep 9999']}]}}
+  cause: 'rolebinding/reader in NAMESPACE-b allows it for service account NAMESPACE-b/operator'
+  advice: '^if that binding is meant.*subject'
+  fix: ['set subject rolebinding/reader -n NAMESPACE-b --serviceaccount NAMESPACE:operator']
 - name: api-other-namespace
   before:
   - *other
