@@ -149,6 +149,7 @@ func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.R
 		rules, absent := e.rulesOfRole(role)
 		own, inScope := subject == account, b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
 		switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
+		case absent && !inScope: // creating the role would not allow the request
 		case own && absent:
 			dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", binding, role.Kind, role.Name))
 			remedy = cmp.Or(remedy, fmt.Sprintf("create the missing role, or recreate %s with the right roleRef", binding))

@@ -98,6 +98,7 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"another namespace's group":   {status: crashed, seen: request("secrets"), objects: roleBinding("pods", `{kind: Group, name: "system:serviceaccounts:data"}`), want: `APIRequestDenied`, never: `bound to`},
 		"a role is listed once":       {status: crashed, seen: request("secrets"), objects: roleBinding("pods", account+","+account), want: `bound to clusterrole/pods\n`},
 		"a binding out of scope":      {status: crashed, seen: remote, objects: roleBinding("secrets", account), want: `only within namespace shop\n.*account data/sa`, never: `binding's subject`},
+		"a missing role out of scope": {status: crashed, seen: remote, objects: roleBinding("typo", account), want: `binding's subject`, never: `typo|missing role`},
 		"a binding for all accounts":  {status: crashed, seen: request("secrets"), objects: roleBinding("typo", `{kind: Group, name: "system:serviceaccounts"}`), want: `binding's subject`, never: `typo`},
 		"a controller's binding":      {status: crashed, seen: request("secrets"), objects: append(bindings("pods", "secrets"), builtIn), want: `account data/sa`, never: `signer`},
 		"a remote binding's subject":  {status: crashed, seen: remote, objects: remoteBinding("reader", ""), want: `rolebinding/remote in data allows it for service account data/sa.*binding's subject`},
