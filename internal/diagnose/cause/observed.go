@@ -108,7 +108,7 @@ func (e *engine) observedInJob(j *batchv1.Job) (found []finding) {
 		e.needs.Observed = append(e.needs.Observed, key)
 	}
 	p := &v1.Pod{ObjectMeta: j.Spec.Template.ObjectMeta, Spec: j.Spec.Template.Spec}
-	p.Namespace, p.Name = j.Namespace, j.Name
+	p.Namespace, p.Name, p.GenerateName = j.Namespace, j.Name, j.Name+"-"
 	for _, s := range e.suspects(explain.Report{Pod: p, Observed: record}) {
 		if s.Severity = explain.Error; s.common {
 			s.Severity, s.Because = explain.Warning, lines(s.Because, "this may be unrelated to the Job's failure")

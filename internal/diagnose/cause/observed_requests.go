@@ -13,8 +13,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/apiserver/pkg/authentication/serviceaccount"
-	"k8s.io/component-helpers/auth/rbac/validation"
 	"sigs.k8s.io/yaml"
 
 	"github.com/proa-project/proa/internal/diagnose/explain"
@@ -60,21 +58,36 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 		texts.Insert(r.String())
 		s.clues = append(s.clues, r.Resource+r.Path)
 		if isGrantable(r) {
+			if r.Group == "" && r.Resource == "namespaces" {
+				r.Namespace = "" // a Role would have to be in that namespace, which may not exist yet
+			}
 			rules[r.Namespace] = append(rules[r.Namespace], ruleFor(p, r))
 		}
 	}
 	s.Reason, s.What = "APIRequestDenied", "is forbidden to "+explain.Enumerate(sets.List(texts))
 	near, correction := e.nearBindings(p, account, latest)
+	if near != "" && len(texts) > 1 {
+		near = lines(fmt.Sprintf("for the request to %s:", latest), near)
+	}
 	s.Because = lines(fmt.Sprintf("no role of its service account %s/%s allows that", account.Namespace, account.Name), near)
 	var objects []any
+	var prerequisite string
 	for _, namespace := range slices.Sorted(maps.Keys(rules)) {
 		objects = append(objects, grant(account, namespace, compactRules(rules[namespace]))...)
+		if namespace == "" || namespace == p.Namespace {
+			continue
+		}
+		if found, known := namespaces.read(e, "", indexKey{name: namespace}, false); known && len(found) == 0 {
+			s.Because = lines(s.Because, fmt.Sprintf("namespace %s does not exist", namespace))
+			prerequisite = "correct the missing namespace in the application's configuration, or create it first"
+		}
 	}
 	if len(objects) > 0 {
 		s.Remedy, s.Manifest = "if the application should have this access, apply this role and binding", manifestOf(objects...)
 		if correction != "" {
 			s.Remedy = correction + "\notherwise, " + s.Remedy
 		}
+		s.Remedy = lines(prerequisite, s.Remedy)
 		if account.Name == "default" {
 			s.Remedy += "; they apply to every pod in the namespace that sets no serviceAccountName"
 		}
@@ -89,13 +102,19 @@ func isGrantable(r observation.Request) bool {
 	return r.Verb != "" && plainRequest.MatchString(r.Verb+r.Group+r.Resource+r.Namespace+r.Name+r.Path)
 }
 
+// generatedSuffix matches the end of a generated pod name: an optional completion index and five random characters.
+var generatedSuffix = regexp.MustCompile(`^(\d+-)?[bcdfghjklmnpqrstvwxz2456789]{5}$`)
+
+// ruleFor returns the narrowest rule that allows r for p and for the pods that replace it.
 func ruleFor(p *v1.Pod, r observation.Request) rbacv1.PolicyRule {
 	if r.Path != "" {
 		return rbacv1.PolicyRule{Verbs: []string{r.Verb}, NonResourceURLs: []string{r.Path}}
 	}
 	rule := rbacv1.PolicyRule{Verbs: []string{r.Verb}, APIGroups: []string{r.Group}, Resources: []string{r.Resource}}
 	resource, _, _ := strings.Cut(r.Resource, "/")
-	perReplica := p.GenerateName != "" && (resource == "pods" && r.Name == p.Name || resource == "nodes" && r.Name == p.Spec.NodeName)
+	suffix, hasPrefix := strings.CutPrefix(r.Name, p.GenerateName)
+	isReplica := r.Name == p.Name || hasPrefix && generatedSuffix.MatchString(suffix)
+	perReplica := p.GenerateName != "" && (resource == "pods" && isReplica || resource == "nodes" && r.Name == p.Spec.NodeName)
 	if r.Name != "" && !perReplica {
 		rule.ResourceNames = []string{r.Name}
 	}
@@ -130,83 +149,6 @@ func grant(account rbacv1.Subject, namespace string, rules []rbacv1.PolicyRule) 
 			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: role, Name: meta.Name}, Subjects: []rbacv1.Subject{account},
 		},
 	}
-}
-
-// nearBindings describes the bindings that seem meant to allow a request, and how to correct the likeliest one. The
-// account's own bindings come first, because another account's may belong to an unrelated application.
-func (e *engine) nearBindings(p *v1.Pod, account rbacv1.Subject, r observation.Request) (because, remedy string) {
-	var dangling, outOfScope, insufficient, foreign string
-	bound := sets.New[string]()
-	check := func(b Resource, roleRef rbacv1.RoleRef, subjects []rbacv1.Subject) {
-		subject, found := nearestSubject(account, b.GetNamespace(), subjects)
-		if !found || subject != account && isBuiltInBinding(b) { // never suggest a controller's identity
-			return
-		}
-		binding, role := refOf(b).From(p.Namespace), clusterRoles.ref("", roleRef.Name)
-		if roleRef.Kind == roles.Kind {
-			role = roles.ref(b.GetNamespace(), roleRef.Name)
-		}
-		rules, absent := e.rulesOfRole(role)
-		own, inScope := subject == account, b.GetNamespace() == "" || b.GetNamespace() == r.Namespace
-		switch covers, _ := validation.Covers(rules, []rbacv1.PolicyRule{ruleFor(p, r)}); {
-		case absent && !inScope: // creating the role would not allow the request
-		case own && absent:
-			dangling = cmp.Or(dangling, fmt.Sprintf("%s refers to the %s %q, which does not exist", binding, role.Kind, role.Name))
-			remedy = cmp.Or(remedy, fmt.Sprintf("create the missing role, or recreate %s with the right roleRef", binding))
-		case own && covers && !inScope:
-			outOfScope = cmp.Or(outOfScope, fmt.Sprintf("%s applies only within namespace %s", binding, b.GetNamespace()))
-		case own && !covers:
-			bound.Insert(role.From(p.Namespace))
-		case !own && covers && inScope:
-			foreign = cmp.Or(foreign, fmt.Sprintf("%s allows it for service account %s/%s", binding, subject.Namespace, subject.Name))
-		}
-	}
-	// Only RoleBindings in the request's namespace apply, but they are often created in the pod's by mistake.
-	for _, namespace := range slices.Compact([]string{cmp.Or(r.Namespace, p.Namespace), p.Namespace}) {
-		for _, b := range (kind[*rbacv1.RoleBinding]{Group: rbacv1.GroupName, Kind: "RoleBinding"}).hints(e, namespace) {
-			check(b, b.RoleRef, b.Subjects)
-		}
-	}
-	for _, b := range (kind[*rbacv1.ClusterRoleBinding]{Group: rbacv1.GroupName, Kind: "ClusterRoleBinding"}).hints(e, "") {
-		check(b, b.RoleRef, b.Subjects)
-	}
-	if len(bound) > 0 {
-		insufficient = "it is bound to " + explain.Enumerate(sets.List(bound))
-	}
-	if foreign != "" && dangling == "" && outOfScope == "" {
-		remedy = "if that binding is meant for this pod, correct the pod's serviceAccountName or the binding's subject"
-	}
-	return lines(insufficient, dangling, outOfScope, foreign), remedy
-}
-
-// nearestSubject returns account if the subjects of a binding in namespace include it, and otherwise the first service
-// account that could be mistaken for it. It ignores cluster-wide groups, which say nothing about one application.
-func nearestSubject(account rbacv1.Subject, namespace string, subjects []rbacv1.Subject) (nearest rbacv1.Subject, found bool) {
-	for _, s := range subjects {
-		s.Namespace = cmp.Or(s.Namespace, namespace)
-		switch {
-		case s == account,
-			s.Kind == rbacv1.UserKind && serviceaccount.MatchesUsername(account.Namespace, account.Name, s.Name),
-			s.Kind == rbacv1.GroupKind && s.Name == serviceaccount.MakeNamespaceGroupName(account.Namespace):
-			return account, true
-		case !found && s.Kind == account.Kind && (s.Namespace == account.Namespace || s.Name == account.Name && s.Name != "default"):
-			nearest, found = s, true
-		}
-	}
-	return nearest, found
-}
-
-func (e *engine) rulesOfRole(ref explain.Ref) (rules []rbacv1.PolicyRule, absent bool) {
-	found, known := kind[Resource]{Group: ref.Group, Kind: ref.Kind}.read(e, ref.Namespace, indexKey{name: ref.Name}, false)
-	for _, role := range found {
-		switch role := role.(type) {
-		case *rbacv1.Role:
-			rules = role.Rules
-		case *rbacv1.ClusterRole:
-			rules = role.Rules
-		}
-	}
-	return rules, known && len(found) == 0
 }
 
 // proposedName derives a name from an object's contents, so that applying one proposal does not overwrite another.

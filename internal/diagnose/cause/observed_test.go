@@ -56,6 +56,10 @@ func TestObservationsAreEvidence(t *testing.T) {
 	)
 	remote := request("secrets")
 	remote.Request.Namespace = "data"
+	namespace := request("namespaces")
+	namespace.Request.Namespace = "one"
+	sibling := `{kind: ServiceAccount, name: deployer}`
+	admin := []string{roleBinding("admin", sibling)[3], strings.Replace(fmt.Sprintf(clusterRole, "secrets"), "secrets", "admin", 1)}
 	remoteBinding := func(role, subjectNamespace string) []string {
 		return []string{
 			`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: empty, namespace: data}}`,
@@ -67,7 +71,7 @@ func TestObservationsAreEvidence(t *testing.T) {
 	here, elsewhere := fmt.Sprintf(service, "shop"), fmt.Sprintf(service, "data")
 	for title, c := range map[string]struct {
 		status, log, forbidden string
-		seen                   observation.Failure
+		seen, earlier          observation.Failure
 		age                    time.Duration
 		objects                []string
 		want, never            string // patterns for all findings, each starting with its severity and reason
@@ -105,6 +109,14 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"a missing remote role":       {status: crashed, seen: remote, objects: remoteBinding("typo", "shop"), want: `remote in data refers to the Role "typo".*recreate rolebinding/remote in data `},
 		"an insufficient remote role": {status: crashed, seen: remote, objects: remoteBinding("empty", "shop"), want: `bound to role/empty in data\n`},
 		"an add-on's own binding":     {status: crashed, seen: request("secrets"), objects: []string{addOn}, want: `system:metrics refers to the ClusterRole "typo"`},
+		"a namesake comes first":      {status: crashed, seen: request("secrets"), objects: roleBinding("secrets", sibling), want: `account data/sa, through clusterrole/secrets`, never: `deployer`},
+		"an administrator's binding":  {status: crashed, seen: request("secrets"), objects: admin, want: `APIRequestDenied`, never: `deployer`},
+		"a group's leftover binding":  {status: crashed, seen: request("secrets"), objects: roleBinding("typo", `{kind: Group, name: "system:serviceaccounts:shop"}`), want: `binding's subject`, never: `typo`},
+		"a hint names its request":    {status: crashed, seen: request("secrets"), earlier: request("nodes"), objects: bindings("pods", "secrets"), want: `for the request to get secrets .*allows it`},
+		"a request for a Namespace":   {status: crashed, seen: namespace, want: `kind: ClusterRole\n.*resourceNames:\s+- one`, never: `does not exist`},
+		"a missing namespace":         {status: crashed, seen: remote, want: `namespace data does not exist.*create it first`},
+		"an existing namespace":       {status: crashed, seen: remote, objects: []string{`{apiVersion: v1, kind: Namespace, metadata: {name: data}}`}, want: `kind: Role`, never: `does not exist`},
+		"unreadable namespaces":       {status: crashed, seen: remote, forbidden: "Namespace", want: `kind: Role`, never: `does not exist`},
 		"no wildcard role":            {status: crashed, seen: request("*"), want: `APIRequestDenied`, never: `kind: Role`},
 		"names stay text":             {status: crashed, seen: request("a\nb\x1b"), want: `APIRequestDenied`, never: "a\nb|\x1b|kind: Role"},
 		"a probed system call":        {status: crashed, seen: observation.Failure{Kind: observation.Syscall, Container: "c", Name: "io_uring_setup"}, want: `^error Crash`},
@@ -114,6 +126,9 @@ func TestObservationsAreEvidence(t *testing.T) {
 	} {
 		report := &explain.Report{Pod: parse(t, fmt.Sprintf(app, c.status)).(*v1.Pod), Observed: observation.Record{Domain: "cluster.local", SeccompDefault: true}}
 		report.Pod.Status.Conditions = append(report.Pod.Status.Conditions, v1.PodCondition{Type: v1.PodScheduled, Status: v1.ConditionTrue})
+		if c.earlier.Kind != "" {
+			report.Observed.Add(observation.Once(c.earlier, now.Add(-time.Second)))
+		}
 		report.Observed.Add(observation.Once(c.seen, now.Add(-c.age)))
 		report.Logs = map[string][]string{"c": slices.Collect(strings.Lines(c.log))}
 		var got string
@@ -122,6 +137,16 @@ func TestObservationsAreEvidence(t *testing.T) {
 		}
 		if !regexp.MustCompile("(?s)"+c.want).MatchString(got) || c.never != "" && regexp.MustCompile(c.never).MatchString(got) {
 			t.Errorf("%s:\n%s", title, got)
+		}
+	}
+}
+
+func TestRulesOmitGeneratedPodNames(t *testing.T) {
+	var p v1.Pod
+	p.Name, p.GenerateName = "db", "db-"
+	for name, kept := range map[string]bool{"db-x7k2p": false, "db-12-x7k2p": false, "db-0": true, "db-proxy": true, "web-x7k2p": true, "x7k2p": true} {
+		if rule := ruleFor(&p, observation.Request{Verb: "get", Resource: "pods", Name: name}); slices.Contains(rule.ResourceNames, name) != kept {
+			t.Errorf("%s: resourceNames = %v", name, rule.ResourceNames)
 		}
 	}
 }

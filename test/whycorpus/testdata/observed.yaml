@@ -228,6 +228,11 @@ cases:
   cause: 'get /metrics'
   advice: 'apply this role'
   apply: true
+- name: api-absent-namespace
+  objects:
+  - {<<: *pod, spec: {<<: *quick, containers: [{<<: *curl, args: ['$(API)/api/v1/namespaces/NAMESPACE-b/pods && exec sleep 9999']}]}}
+  cause: 'namespace NAMESPACE-b does not exist'
+  advice: 'create it first'
 - name: api-job-on-failure
   objects:
   - {<<: *job, spec: {backoffLimit: 1, template: {spec: {<<: *quick, restartPolicy: OnFailure, containers: [{<<: *curl, args: ['$(API)/api/v1/namespaces/NAMESPACE/secrets/old -X DELETE && exec sleep 9999']}]}}}}
