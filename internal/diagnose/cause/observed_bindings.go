@@ -78,8 +78,8 @@ func isAdministrative(ref rbacv1.RoleRef, rules []rbacv1.PolicyRule) bool {
 }
 
 // nearestSubject returns the subject of a binding in namespace that best matches account: the account itself, its
-// namespace's group, or a service account that could be mistaken for it. It ignores cluster-wide groups, which say
-// nothing about one application.
+// namespace's group, an account of the same name, or one in the same namespace. It ignores cluster-wide groups, which
+// say nothing about one application.
 func nearestSubject(account rbacv1.Subject, namespace string, subjects []rbacv1.Subject) (nearest rbacv1.Subject, found bool) {
 	for _, s := range subjects {
 		s.Namespace = cmp.Or(s.Namespace, namespace)
@@ -87,7 +87,8 @@ func nearestSubject(account rbacv1.Subject, namespace string, subjects []rbacv1.
 		case s == account, s.Kind == rbacv1.UserKind && serviceaccount.MatchesUsername(account.Namespace, account.Name, s.Name):
 			return account, true
 		case s.Kind == rbacv1.GroupKind && s.Name == serviceaccount.MakeNamespaceGroupName(account.Namespace),
-			!found && s.Kind == account.Kind && (s.Namespace == account.Namespace || s.Name == account.Name && s.Name != "default"):
+			s.Kind == account.Kind && s.Name == account.Name && s.Name != "default" && nearest.Kind != rbacv1.GroupKind,
+			s.Kind == account.Kind && s.Namespace == account.Namespace && !found:
 			nearest, found = s, true
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	apinames "k8s.io/apiserver/pkg/storage/names"
 	"sigs.k8s.io/yaml"
 
 	"github.com/proa-project/proa/internal/diagnose/explain"
@@ -79,7 +80,7 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 		}
 		if found, known := namespaces.read(e, "", indexKey{name: namespace}, false); known && len(found) == 0 {
 			s.Because = lines(s.Because, fmt.Sprintf("namespace %s does not exist", namespace))
-			prerequisite = "correct the missing namespace in the application's configuration, or create it first"
+			prerequisite = "correct the namespace in the application's configuration, or create it first"
 		}
 	}
 	if len(objects) > 0 {
@@ -102,23 +103,46 @@ func isGrantable(r observation.Request) bool {
 	return r.Verb != "" && plainRequest.MatchString(r.Verb+r.Group+r.Resource+r.Namespace+r.Name+r.Path)
 }
 
-// generatedSuffix matches the end of a generated pod name: an optional completion index and five random characters.
-var generatedSuffix = regexp.MustCompile(`^(\d+-)?[bcdfghjklmnpqrstvwxz2456789]{5}$`)
-
 // ruleFor returns the narrowest rule that allows r for p and for the pods that replace it.
 func ruleFor(p *v1.Pod, r observation.Request) rbacv1.PolicyRule {
 	if r.Path != "" {
 		return rbacv1.PolicyRule{Verbs: []string{r.Verb}, NonResourceURLs: []string{r.Path}}
 	}
 	rule := rbacv1.PolicyRule{Verbs: []string{r.Verb}, APIGroups: []string{r.Group}, Resources: []string{r.Resource}}
-	resource, _, _ := strings.Cut(r.Resource, "/")
-	suffix, hasPrefix := strings.CutPrefix(r.Name, p.GenerateName)
-	isReplica := r.Name == p.Name || hasPrefix && generatedSuffix.MatchString(suffix)
-	perReplica := p.GenerateName != "" && (resource == "pods" && isReplica || resource == "nodes" && r.Name == p.Spec.NodeName)
-	if r.Name != "" && !perReplica {
+	if r.Name != "" && !differsPerReplica(p, r) {
 		rule.ResourceNames = []string{r.Name}
 	}
 	return rule
+}
+
+// differsPerReplica reports whether r names p, one of its replicas or its node, so that p's replacement would request
+// another name.
+func differsPerReplica(p *v1.Pod, r observation.Request) bool {
+	if p.GenerateName == "" || r.Group != "" && r.Group != "metrics.k8s.io" {
+		return false
+	}
+	switch resource, _, _ := strings.Cut(r.Resource, "/"); resource {
+	case "pods":
+		isSelf := r.Name == p.Name && strings.HasPrefix(p.Name, p.GenerateName) // a deleted pod's placeholder has its Job's name
+		return r.Namespace == p.Namespace && (isSelf || isGeneratedFrom(p.GenerateName, r.Name))
+	case "nodes":
+		return r.Name == p.Spec.NodeName
+	}
+	return false
+}
+
+// generatedSuffix matches the end of a generated pod name: an optional completion index and five random characters.
+var generatedSuffix = regexp.MustCompile(`(-\d+-)?([bcdfghjklmnpqrstvwxz2456789]{5})$`)
+
+// isGeneratedFrom reports whether name could have been generated from prefix, which is truncated to fit the suffix.
+func isGeneratedFrom(prefix, name string) bool {
+	match := generatedSuffix.FindStringSubmatch(name)
+	if match == nil {
+		return false
+	}
+	index, random := match[1], match[2]
+	return name == fmt.Sprintf("%.*s", apinames.MaxGeneratedNameLength, prefix)+random ||
+		index != "" && name == fmt.Sprintf("%.*s", max(apinames.MaxGeneratedNameLength-len(index), 0), strings.TrimSuffix(prefix, "-"))+index+random
 }
 
 // compactRules merges the rules that differ only in their verbs.

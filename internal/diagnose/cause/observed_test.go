@@ -59,6 +59,7 @@ func TestObservationsAreEvidence(t *testing.T) {
 	namespace := request("namespaces")
 	namespace.Request.Namespace = "one"
 	sibling := `{kind: ServiceAccount, name: deployer}`
+	shared := roleBinding("secrets", sibling+`, {kind: ServiceAccount, name: sa, namespace: web}`)[3]
 	admin := []string{roleBinding("admin", sibling)[3], strings.Replace(fmt.Sprintf(clusterRole, "secrets"), "secrets", "admin", 1)}
 	remoteBinding := func(role, subjectNamespace string) []string {
 		return []string{
@@ -110,6 +111,7 @@ func TestObservationsAreEvidence(t *testing.T) {
 		"an insufficient remote role": {status: crashed, seen: remote, objects: remoteBinding("empty", "shop"), want: `bound to role/empty in data\n`},
 		"an add-on's own binding":     {status: crashed, seen: request("secrets"), objects: []string{addOn}, want: `system:metrics refers to the ClusterRole "typo"`},
 		"a namesake comes first":      {status: crashed, seen: request("secrets"), objects: roleBinding("secrets", sibling), want: `account data/sa, through clusterrole/secrets`, never: `deployer`},
+		"a namesake in one binding":   {status: crashed, seen: request("secrets"), objects: []string{fmt.Sprintf(clusterRole, "secrets"), shared}, want: `account web/sa`, never: `deployer`},
 		"an administrator's binding":  {status: crashed, seen: request("secrets"), objects: admin, want: `APIRequestDenied`, never: `deployer`},
 		"a group's leftover binding":  {status: crashed, seen: request("secrets"), objects: roleBinding("typo", `{kind: Group, name: "system:serviceaccounts:shop"}`), want: `binding's subject`, never: `typo`},
 		"a hint names its request":    {status: crashed, seen: request("secrets"), earlier: request("nodes"), objects: bindings("pods", "secrets"), want: `for the request to get secrets .*allows it`},
@@ -137,16 +139,6 @@ func TestObservationsAreEvidence(t *testing.T) {
 		}
 		if !regexp.MustCompile("(?s)"+c.want).MatchString(got) || c.never != "" && regexp.MustCompile(c.never).MatchString(got) {
 			t.Errorf("%s:\n%s", title, got)
-		}
-	}
-}
-
-func TestRulesOmitGeneratedPodNames(t *testing.T) {
-	var p v1.Pod
-	p.Name, p.GenerateName = "db", "db-"
-	for name, kept := range map[string]bool{"db-x7k2p": false, "db-12-x7k2p": false, "db-0": true, "db-proxy": true, "web-x7k2p": true, "x7k2p": true} {
-		if rule := ruleFor(&p, observation.Request{Verb: "get", Resource: "pods", Name: name}); slices.Contains(rule.ResourceNames, name) != kept {
-			t.Errorf("%s: resourceNames = %v", name, rule.ResourceNames)
 		}
 	}
 }

@@ -1,0 +1,55 @@
+package cause
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/observation"
+)
+
+func TestRulesOmitOnlyNamesThatDifferPerReplica(t *testing.T) {
+	p := parse(t, `{apiVersion: v1, kind: Pod, metadata: {name: db-0, generateName: db-, namespace: shop}, spec: {nodeName: one}}`).(*v1.Pod)
+	for r, kept := range map[observation.Request]bool{
+		{Resource: "pods", Namespace: "shop", Name: "db-0"}:                          false,
+		{Resource: "pods/status", Namespace: "shop", Name: "db-0"}:                   false,
+		{Resource: "pods", Namespace: "shop", Name: "db-0", Group: "metrics.k8s.io"}: false,
+		{Resource: "pods", Namespace: "shop", Name: "db-0", Group: "example.com"}:    true,
+		{Resource: "pods/exec", Namespace: "kube-system", Name: "db-0"}:              true,
+		{Resource: "pods", Namespace: "data", Name: "db-x7k2p"}:                      true,
+		{Resource: "pods", Name: "db-0"}:                                             true,
+		{Resource: "secrets", Namespace: "shop", Name: "db-0"}:                       true,
+		{Resource: "nodes", Name: "one"}:                                             false,
+		{Resource: "nodes", Name: "two"}:                                             true,
+		{Resource: "nodes", Name: "one", Group: "example.com"}:                       true,
+	} {
+		if rule := ruleFor(p, r); slices.Contains(rule.ResourceNames, r.Name) != kept {
+			t.Errorf("%#v: resourceNames = %v", r, rule.ResourceNames)
+		}
+	}
+}
+
+func TestAJobsRoleOmitsTheNamesOfItsDeletedPods(t *testing.T) {
+	long := strings.Repeat("a", 61)
+	for job, names := range map[string]map[string]bool{
+		"db":   {"db-x7k2p": false, "db-12-x7k2p": false, "db": true, "db-0": true, "db-proxy": true, "d-1-x7k2p": true, "web-x7k2p": true, "x7k2p": true},
+		"db-1": {"db-1-x7k2p": false, "db-1-2-x7k2p": false, "db-2-x7k2p": true},
+		long:   {long[:58] + "x7k2p": false, long[:54] + "-12-x7k2p": false, long[:57] + "x7k2p": true, long[:53] + "-12-x7k2p": true},
+	} {
+		for name, kept := range names {
+			var j batchv1.Job
+			j.Namespace, j.Name = "shop", job
+			request := observation.Request{ServiceAccount: "default", Verb: "get", Resource: "pods", Namespace: "shop", Name: name}
+			var record observation.Record
+			record.Add(observation.Once(observation.Failure{Kind: observation.Forbidden, Request: request}, now))
+			s := NewSnapshot(now, nil)
+			s.Observed[observation.Pod{Namespace: "shop", Name: observation.AnyPod}] = record
+			if found := newEngine(s).observedInJob(&j); len(found) != 1 || strings.Contains(found[0].Manifest, "resourceNames") != kept {
+				t.Errorf("Job %s, pod %s: %+v", job, name, found)
+			}
+		}
+	}
+}
