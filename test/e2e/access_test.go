@@ -121,7 +121,7 @@ func TestRevocationAndKeyRotation(t *testing.T) {
 	if err := second.JoinAsServer(t.Context(), s.cluster, "other"); err != nil {
 		t.Fatal(err)
 	}
-	t.Parallel() // from here on, see TestSecondNode
+	t.Parallel() // from here on, see TestThreeServers
 	pods := []string{"near", "far"}
 	s.apply(apiCaller(t, "near", first) + "---" + apiCaller(t, "far", "second"))
 	onBoth := func(c *rest.Config) []func() error {

@@ -83,10 +83,10 @@ func (p plugged) leased(t *testing.T) []string {
 }
 
 func TestCNIPlugins(t *testing.T) {
+	t.Parallel()
 	p := newPlugged(t)
 	p.configure(t, strings.Replace(bridgeNetwork, `"bridge"`, `"brigde"`, 1))
 	s := onCluster(t, p.Cluster)
-	t.Parallel()
 	status, err := p.Proa(t.Context(), "status")
 	if err != nil {
 		t.Log(err) // it is not Ready

@@ -124,6 +124,7 @@ func (e *outsideEtcd) keys(t *testing.T, prefix string) int64 {
 }
 
 func TestExternalEtcd(t *testing.T) {
+	t.Parallel()
 	e := startEtcd(t, loopback)
 	c, err := newCluster(t.TempDir())
 	if err != nil {
@@ -133,7 +134,6 @@ func TestExternalEtcd(t *testing.T) {
 	nobody := append(usual[:len(usual):len(usual)], "--etcd-servers", e.url, "--etcd-cafile", e.ca)
 	c.Args = append(nobody[:len(nobody):len(nobody)], "--etcd-certfile", e.cert, "--etcd-keyfile", e.key)
 	s := onCluster(t, c)
-	t.Parallel() // from here on, see TestSecondNode
 	s.apply(busybox("kept", shell, ""))
 	before := s.ready("kept")
 	if n := e.keys(t, "/registry/pods/default/kept"); n != 1 {
@@ -161,6 +161,7 @@ func TestExternalEtcd(t *testing.T) {
 
 // TestTwoServersOnAnExternalEtcd checks that either server alone is sufficient with an external etcd.
 func TestTwoServersOnAnExternalEtcd(t *testing.T) {
+	t.Parallel()
 	second := onMachine(t)
 	e := startEtcd(t, second.Machine.Host)
 	first, err := newCluster(t.TempDir())
@@ -172,7 +173,6 @@ func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 	if err := second.JoinAsServer(t.Context(), first, "second"); err != nil {
 		t.Fatal(err)
 	}
-	t.Parallel() // from here on, see TestSecondNode
 	importBusybox(t, second)
 	killProa(t, first)
 	manifest := strings.ReplaceAll(busybox("after", shell, on("second", "")), "NAMESPACE", s.namespace)

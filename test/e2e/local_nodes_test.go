@@ -22,13 +22,13 @@ type localNodes struct {
 }
 
 func TestLocalNodes(t *testing.T) {
+	t.Parallel()
 	c, err := newCluster(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Args = append(c.Args, "--nodes", "3", "--max-pods", "77", "--node-name", "server", "--node-labels", "only=server")
 	s := localNodes{onCluster(t, c), "server"}
-	t.Parallel()
 	s.haveTheServersSettings()
 	s.connectTheirPods()
 	s.observeFailures()

@@ -8,6 +8,7 @@ import (
 )
 
 func TestNodeJoinsFullClusterAfterPodCIDRIsAdded(t *testing.T) {
+	t.Parallel()
 	c, err := newCluster(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -97,6 +97,7 @@ func TestPodsSurviveServerKill(t *testing.T) {
 
 // `down` followed by `up` affects pods like a host reboot.
 func TestPodsRestartAfterDownAndUp(t *testing.T) {
+	t.Parallel()
 	s := alone(t)
 	s.apply(busybox("back", "echo began; sleep 3600", ""))
 	s.apply(busybox("done", "echo finished", "  restartPolicy: Never"))

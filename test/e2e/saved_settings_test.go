@@ -14,6 +14,7 @@ import (
 )
 
 func TestSettingsAreAppliedSavedAndRolledBack(t *testing.T) {
+	t.Parallel()
 	c, err := cluster.New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -105,8 +105,8 @@ func on(node, more string) string {
 }
 
 func TestSecondNode(t *testing.T) {
+	t.Parallel()
 	s, first, second := twoNodes(t)
-	t.Parallel() // not earlier: clusters that start concurrently might choose the same addresses
 	s.contains(s.kubectl("get", "nodes"), "second", first)
 	s.apply(busybox("web", "echo began; "+httpd, on("second", "")) + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1))
 	s.apply(busybox("near", shell, on(first, "")) + "---" + busybox("far", shell, on("second", "")))

@@ -26,7 +26,7 @@ func TestRepairsKeepOneCluster(t *testing.T) {
 	}
 	r.failedJoinIsRolledBack()
 	r.join(r.third, "third")
-	t.Parallel() // from here on, see TestSecondNode
+	t.Parallel() // from here on, see TestThreeServers
 	s.proa(r.first, "status", "(leader)", "1 may fail")
 	s.proaFails(r.second, "recover", "has a quorum", "Nothing was changed")
 	s.proa(r.first, "backup "+r.backup)

@@ -114,7 +114,7 @@ func kubectlByName(t *testing.T, all []*cluster.Cluster) {
 
 func TestThreeServers(t *testing.T) {
 	all, clients := threeServers(t)
-	t.Parallel() // from here on, see TestSecondNode
+	t.Parallel() // not earlier: a joining server could make its cluster take the etcd port of another test's killed server
 	status, err := all[0].Status(t.Context())
 	if err != nil || len(status.Servers) != 3 {
 		t.Fatalf("servers %v, %v", status.Servers, err)
@@ -248,7 +248,7 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Parallel() // from here on, see TestSecondNode
+	t.Parallel() // from here on, see TestThreeServers
 	for _, c := range others {
 		killProa(t, c)
 	}

@@ -129,6 +129,7 @@ func (s templateSession) modificationTimes() map[string]int64 {
 }
 
 func TestTemplates(t *testing.T) {
+	t.Parallel()
 	base := newTemplateSession(t, newCluster)
 	base.check(os.WriteFile(filepath.Join(base.cluster.Data, "encryption.yaml"), []byte(templateEncryption), 0o600))
 	base.start().awaitAccount()
@@ -165,6 +166,7 @@ func TestTemplates(t *testing.T) {
 
 // TestCopyOutlivesTemplateRegistry uses the tag latest, which pods pull at every start.
 func TestCopyOutlivesTemplateRegistry(t *testing.T) {
+	t.Parallel()
 	ports, err := cluster.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)

@@ -44,6 +44,7 @@ profiles:
 type configured struct{ localNodes }
 
 func TestUpstreamSettings(t *testing.T) {
+	t.Parallel()
 	c, err := newCluster(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +60,6 @@ func TestUpstreamSettings(t *testing.T) {
 		"--enable-admission-plugins=AlwaysPullImages,OwnerReferencesPermissionEnforcement", "--disable-admission-plugins=Priority",
 		"--node-monitor-grace-period=12s", "--default-not-ready-toleration-seconds=200", "--default-unreachable-toleration-seconds=1")
 	s := configured{localNodes{onCluster(t, c), "server"}}
-	t.Parallel()
 	s.do("node", "add", "agent")
 	s.apply(busybox("web", httpd, "  nodeName: server") + "---" + busybox("asks", shell, "  nodeName: agent"))
 	s.ready("web")

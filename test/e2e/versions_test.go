@@ -10,6 +10,7 @@ import (
 const sortingClass = `{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: c}, spec: {selectors: [{cel: {expression: "[2, 1].sort() == [1, 2]"}}]}}`
 
 func TestKubernetesVersionIsRaisedAndInherited(t *testing.T) {
+	t.Parallel()
 	s := newTemplateSession(t, newCluster, "--kubernetes-version=1.34", "--feature-gates=HostnameOverride=true").start()
 	s.awaitAccount()
 	workloads := []string{"Deployment", "StatefulSet", "DaemonSet"}
