@@ -114,7 +114,9 @@ func kubectlByName(t *testing.T, all []*cluster.Cluster) {
 
 func TestThreeServers(t *testing.T) {
 	all, clients := threeServers(t)
-	t.Parallel() // not earlier: a joining server could make its cluster take the etcd port of another test's killed server
+	// The setup is serial because a cluster chooses its etcd peer port when the second server joins. In parallel, it
+	// could take the port of a server that another test has killed and will restart.
+	t.Parallel()
 	status, err := all[0].Status(t.Context())
 	if err != nil || len(status.Servers) != 3 {
 		t.Fatalf("servers %v, %v", status.Servers, err)

@@ -123,7 +123,8 @@ func differsPerReplica(p *v1.Pod, r observation.Request) bool {
 	}
 	switch resource, _, _ := strings.Cut(r.Resource, "/"); resource {
 	case "pods":
-		isSelf := r.Name == p.Name && strings.HasPrefix(p.Name, p.GenerateName) // a deleted pod's placeholder has its Job's name
+		// The prefix check excludes the Job's name, which observedInJob uses as p.Name.
+		isSelf := r.Name == p.Name && strings.HasPrefix(p.Name, p.GenerateName)
 		return r.Namespace == p.Namespace && (isSelf || isGeneratedFrom(p.GenerateName, r.Name))
 	case "nodes":
 		return r.Name == p.Spec.NodeName
@@ -132,7 +133,7 @@ func differsPerReplica(p *v1.Pod, r observation.Request) bool {
 }
 
 // generatedSuffix matches the end of a generated pod name: an optional completion index and five random characters.
-var generatedSuffix = regexp.MustCompile(`(-\d+-)?([bcdfghjklmnpqrstvwxz2456789]{5})$`)
+var generatedSuffix = regexp.MustCompile(`(-\d{1,10}-)?([bcdfghjklmnpqrstvwxz2456789]{5})$`)
 
 // isGeneratedFrom reports whether name could have been generated from prefix, which is truncated to fit the suffix.
 func isGeneratedFrom(prefix, name string) bool {
@@ -142,7 +143,7 @@ func isGeneratedFrom(prefix, name string) bool {
 	}
 	index, random := match[1], match[2]
 	return name == fmt.Sprintf("%.*s", apinames.MaxGeneratedNameLength, prefix)+random ||
-		index != "" && name == fmt.Sprintf("%.*s", max(apinames.MaxGeneratedNameLength-len(index), 0), strings.TrimSuffix(prefix, "-"))+index+random
+		index != "" && name == fmt.Sprintf("%.*s", apinames.MaxGeneratedNameLength-len(index), strings.TrimSuffix(prefix, "-"))+index+random
 }
 
 // compactRules merges the rules that differ only in their verbs.

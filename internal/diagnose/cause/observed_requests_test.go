@@ -36,6 +36,7 @@ func TestAJobsRoleOmitsTheNamesOfItsDeletedPods(t *testing.T) {
 	long := strings.Repeat("a", 61)
 	for job, names := range map[string]map[string]bool{
 		"db":   {"db-x7k2p": false, "db-12-x7k2p": false, "db": true, "db-0": true, "db-proxy": true, "d-1-x7k2p": true, "web-x7k2p": true, "x7k2p": true},
+		"web":  {"-" + strings.Repeat("1", 60) + "-x7k2p": true, "web-2147483646-x7k2p": false},
 		"db-1": {"db-1-x7k2p": false, "db-1-2-x7k2p": false, "db-2-x7k2p": true},
 		long:   {long[:58] + "x7k2p": false, long[:54] + "-12-x7k2p": false, long[:57] + "x7k2p": true, long[:53] + "-12-x7k2p": true},
 	} {
