@@ -33,7 +33,7 @@ spec:
 		term.shows(c.sees)
 		term.types("exit\n")
 		if code := term.ends(); code != 0 {
-			t.Errorf("%s: exited with %d:\n%s", c.pod, code, term.screen())
+			t.Errorf("%s: exited with %d", c.pod, code)
 		}
 	}
 	s.contains(s.kubectl("describe", "pod", "plain"), "Ephemeral Containers:\n  debugger-")

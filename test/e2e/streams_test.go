@@ -125,18 +125,16 @@ func TestTerminal(t *testing.T) {
 	s := begin(t)
 	term := s.terminal(30, 100, "run", "shell", "--image=busybox:1.28", "--restart=Never", "-it", "--rm", "--", "sh")
 	term.shows("# ") // the first prompt appears although it was printed before the client attached
-	term.types("stty size; echo $TERM\n")
-	term.shows("30 100")
+	term.hasSize(30, 100)
+	term.types("echo $TERM\n")
 	term.shows("xterm")
 	s.ready("shell")
 
 	second := s.terminal(24, 80, "exec", "-it", "shell", "--", "sh")
 	second.shows("# ")
-	second.types("stty size\n")
-	second.shows("24 80")
+	second.hasSize(24, 80)
 	second.resize(40, 120)
-	second.types("until stty size | grep '40 120'; do :; done\n")
-	second.shows("40 120\r\n")
+	second.hasSize(40, 120)
 	second.types("sh -c 'echo asleep; exec sleep 1000'\n")
 	second.shows("asleep\r\n")
 	second.types("\x03")
@@ -144,11 +142,11 @@ func TestTerminal(t *testing.T) {
 	second.shows("interrupted 130")
 	second.types("exit 7\n")
 	if code := second.ends(); code != 7 {
-		t.Errorf("exec exited with %d:\n%s", code, second.screen())
+		t.Errorf("exec exited with %d", code)
 	}
 	term.types("exit 3\n")
 	if code := term.ends(); code != 3 {
-		t.Errorf("run ends with %d:\n%s", code, term.screen())
+		t.Errorf("run exited with %d", code)
 	}
 	s.gone("shell")
 }

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -47,6 +48,11 @@ func (s *session) terminal(rows, columns uint16, args ...string) *terminal {
 	if err := t.cmd.Start(); err != nil {
 		s.Fatal(err)
 	}
+	s.Cleanup(func() {
+		if s.Failed() {
+			s.Logf("terminal of kubectl %q: %q", args, t.screen())
+		}
+	})
 	go t.watch()
 	go func() { t.done <- t.cmd.Wait() }()
 	return t
@@ -82,7 +88,7 @@ func (t *terminal) types(text string) {
 // shows waits for text to appear after the previous match.
 func (t *terminal) shows(text string) {
 	t.Helper()
-	t.until("the terminal shows "+text+":\n"+t.screen(), func() bool {
+	t.until("the terminal shows "+text, func() bool {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		at := strings.Index(t.seen.String()[t.read:], text)
@@ -91,6 +97,15 @@ func (t *terminal) shows(text string) {
 		}
 		return at >= 0
 	})
+}
+
+// hasSize waits until the remote shell sees the given size. Sizes travel on their own stream, so input can overtake
+// them, and kubectl attach first sends a larger one to force a redraw.
+func (t *terminal) hasSize(rows, columns uint16) {
+	t.Helper()
+	size := fmt.Sprint(rows, columns)
+	t.types("until stty size | grep -x '" + size + "'; do :; done\n")
+	t.shows(size + "\r\n")
 }
 
 func (t *terminal) screen() string {
@@ -105,7 +120,7 @@ func (t *terminal) ends() int {
 	select {
 	case <-t.done:
 	case <-time.After(patience):
-		t.Fatalf("kubectl did not exit:\n%s", t.screen())
+		t.Fatal("kubectl did not exit")
 	}
 	return t.cmd.ProcessState.ExitCode()
 }
