@@ -79,6 +79,9 @@ func resizeBy(sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSiz
 				if !ok {
 					return
 				}
+				if size.Width == 0 || size.Height == 0 { // the client's size is unknown
+					continue
+				}
 				_ = set(keeper.WindowSize{Width: size.Width, Height: size.Height}) // the process may have exited
 			case <-ctx.Done():
 				return
