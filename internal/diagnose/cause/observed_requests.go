@@ -53,7 +53,7 @@ func (e *engine) deniedRequests(r explain.Report, denied []observation.Observati
 func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspect {
 	s, latest := suspect{seen: denied[0]}, denied[0].Request
 	account := rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: p.Namespace, Name: latest.ServiceAccount}
-	texts, rules := sets.New[string](), map[string][]rbacv1.PolicyRule{}
+	texts, widened, rules := sets.New[string](), sets.New[string](), map[string][]rbacv1.PolicyRule{}
 	for _, seen := range denied {
 		r := seen.Request
 		texts.Insert(r.String())
@@ -63,6 +63,13 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 				r.Namespace = "" // a Role would have to be in that namespace, which may not exist yet
 			}
 			rules[r.Namespace] = append(rules[r.Namespace], ruleFor(p, r))
+			if differsPerReplica(p, r) {
+				scope := "node"
+				if strings.HasPrefix(r.Resource, "pods") {
+					scope = "pod in the namespace"
+				}
+				widened.Insert(fmt.Sprintf("%s %s for every %s", r.Verb, r.Resource, scope))
+			}
 		}
 	}
 	s.Reason, s.What = "APIRequestDenied", "is forbidden to "+explain.Enumerate(sets.List(texts))
@@ -92,6 +99,9 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 		if account.Name == "default" {
 			s.Remedy += "; they apply to every pod in the namespace that sets no serviceAccountName"
 		}
+		if len(widened) > 0 {
+			s.Remedy += "\nbecause each replica requests a different name, the role allows it to " + strings.Join(sets.List(widened), ", and to ")
+		}
 	}
 	return s
 }
@@ -118,7 +128,7 @@ func ruleFor(p *v1.Pod, r observation.Request) rbacv1.PolicyRule {
 // differsPerReplica reports whether r names p, one of its replicas or its node, so that p's replacement would request
 // another name.
 func differsPerReplica(p *v1.Pod, r observation.Request) bool {
-	if p.GenerateName == "" || r.Group != "" && r.Group != "metrics.k8s.io" {
+	if r.Name == "" || p.GenerateName == "" || r.Group != "" && r.Group != "metrics.k8s.io" {
 		return false
 	}
 	switch resource, _, _ := strings.Cut(r.Resource, "/"); resource {

@@ -54,3 +54,20 @@ func TestAJobsRoleOmitsTheNamesOfItsDeletedPods(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRemedyPointsOutRulesThatExceedTheRequest(t *testing.T) {
+	p := parse(t, `{apiVersion: v1, kind: Pod, metadata: {name: db-0, generateName: db-, namespace: shop}, spec: {nodeName: one}}`).(*v1.Pod)
+	for r, want := range map[observation.Request]string{
+		{Verb: "create", Resource: "pods/exec", Namespace: "shop", Name: "db-0"}: "create pods/exec for every pod in the namespace",
+		{Verb: "get", Resource: "nodes/proxy", Name: "one"}:                      "get nodes/proxy for every node",
+		{Verb: "get", Resource: "nodes/proxy", Name: "two"}:                      "",
+		{Verb: "list", Resource: "nodes"}:                                        "",
+		{Verb: "get", Path: "/metrics"}:                                          "",
+	} {
+		denied := []observation.Observation{observation.Once(observation.Failure{Kind: observation.Forbidden, Request: r}, now)}
+		remedy := newEngine(NewSnapshot(now, nil)).deniedGroup(p, denied).Remedy
+		if _, got, _ := strings.Cut(remedy, "allows it to "); got != want {
+			t.Errorf("%#v: remedy %q, want a warning about %q", r, remedy, want)
+		}
+	}
+}
