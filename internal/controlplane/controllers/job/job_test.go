@@ -364,7 +364,7 @@ func TestWorkQueueJobCompletesAfterFirstSuccess(t *testing.T) {
 
 func TestIndexedPods(t *testing.T) {
 	p := newIndexedPod(newJob(1, 3, perIndex(2), func(j *batchv1.Job) { j.Name = strings.Repeat("n", 60) }), 2, nil)
-	if !strings.HasSuffix(p.GenerateName, "n-2-") || len(p.GenerateName) != maxGenerateNameLength || p.Labels[batchv1.JobCompletionIndexAnnotation] != "2" {
+	if !strings.HasSuffix(p.GenerateName, "n-2-") || len(p.GenerateName) != 58 || p.Labels[batchv1.JobCompletionIndexAnnotation] != "2" {
 		t.Errorf("name %s, labels %v", p.GenerateName, p.Labels)
 	}
 	if e := p.Spec.Containers[0].Env; len(e) != 1 || e[0].Name != indexEnv {

@@ -11,6 +11,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/storage/names"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
 )
@@ -20,9 +21,6 @@ var Kind = batchv1.SchemeGroupVersion.WithKind("Job")
 
 // indexEnv is the environment variable with a pod's completion index.
 const indexEnv = "JOB_COMPLETION_INDEX"
-
-// maxGenerateNameLength leaves room for the suffix of a generated name.
-const maxGenerateNameLength = 58
 
 // newPod returns a pod of a Job with the tracking finalizer.
 func newPod(j *batchv1.Job) *v1.Pod {
@@ -40,7 +38,7 @@ func newIndexedPod(j *batchv1.Job, index int, replaced *v1.Pod) *v1.Pod {
 	number := strconv.Itoa(index)
 	p.Annotations, p.Labels = with(p.Annotations, batchv1.JobCompletionIndexAnnotation, number), with(p.Labels, batchv1.JobCompletionIndexAnnotation, number)
 	suffix := "-" + number + "-"
-	p.GenerateName = j.Name[:min(len(j.Name), maxGenerateNameLength-len(suffix))] + suffix
+	p.GenerateName = j.Name[:min(len(j.Name), names.MaxGeneratedNameLength-len(suffix))] + suffix
 	p.Spec.Hostname = fmt.Sprintf("%s-%d", j.Name, index)
 	for i := range p.Spec.InitContainers {
 		setIndex(&p.Spec.InitContainers[i])
