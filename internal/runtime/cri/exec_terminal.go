@@ -3,6 +3,7 @@ package cri
 import (
 	"context"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -28,7 +29,7 @@ func (s *Service) execTTY(ctx context.Context, c *container, cmd []string, in io
 		return 0, err
 	}
 	defer session.Close()
-	stop := resizeBy(resize, session.Resize)
+	stop := resizeBy(s.cfg.Log.With("container", c.id), resize, session.Resize)
 	defer stop()
 	terminal := session.Terminal()
 	defer terminal.Close()
@@ -70,9 +71,11 @@ func (r untilIdle) Read(p []byte) (int, error) {
 }
 
 // resizeBy sets the terminal's size to that of the client's window until stop is called.
-func resizeBy(sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSize) error) (stop func()) {
+// It logs only the first failure, because the client can send any number of sizes.
+func resizeBy(log *slog.Logger, sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSize) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
+		logged := false
 		for {
 			select {
 			case size, ok := <-sizes:
@@ -82,7 +85,10 @@ func resizeBy(sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSiz
 				if size.Width == 0 || size.Height == 0 { // the client's size is unknown
 					continue
 				}
-				_ = set(keeper.WindowSize{Width: size.Width, Height: size.Height}) // the process may have exited
+				if err := set(keeper.WindowSize{Width: size.Width, Height: size.Height}); err != nil && !logged {
+					log.Warn("Failed to resize a terminal", "err", err)
+					logged = true
+				}
 			case <-ctx.Done():
 				return
 			}

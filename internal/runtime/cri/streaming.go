@@ -139,7 +139,7 @@ func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 	defer closed()
 	defer context.AfterFunc(ctx, closed)()
 	if tty {
-		defer resizeBy(resize, session.Resize)()
+		defer resizeBy(st.s.cfg.Log.With("container", c.id), resize, session.Resize)()
 	}
 	if stdin := session.Stdin(); in != nil && stdin != nil {
 		go func() {
