@@ -62,8 +62,9 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 			if r.Group == "" && r.Resource == "namespaces" {
 				r.Namespace = "" // a Role would have to be in that namespace, which may not exist yet
 			}
-			rules[r.Namespace] = append(rules[r.Namespace], ruleFor(p, r))
-			if differsPerReplica(p, r) {
+			rule := ruleFor(p, r)
+			rules[r.Namespace] = append(rules[r.Namespace], rule)
+			if r.Name != "" && len(rule.ResourceNames) == 0 {
 				scope := "node"
 				if strings.HasPrefix(r.Resource, "pods") {
 					scope = "pod in the namespace"
@@ -100,7 +101,8 @@ func (e *engine) deniedGroup(p *v1.Pod, denied []observation.Observation) suspec
 			s.Remedy += "; they apply to every pod in the namespace that sets no serviceAccountName"
 		}
 		if len(widened) > 0 {
-			s.Remedy += "\nbecause each replica requests a different name, the role allows it to " + strings.Join(sets.List(widened), ", and to ")
+			s.Remedy += "\nthe role omits resourceNames where the name differs between replicas, which allows the service account to " +
+				strings.Join(sets.List(widened), ", and to ")
 		}
 	}
 	return s
@@ -128,7 +130,7 @@ func ruleFor(p *v1.Pod, r observation.Request) rbacv1.PolicyRule {
 // differsPerReplica reports whether r names p, one of its replicas or its node, so that p's replacement would request
 // another name.
 func differsPerReplica(p *v1.Pod, r observation.Request) bool {
-	if r.Name == "" || p.GenerateName == "" || r.Group != "" && r.Group != "metrics.k8s.io" {
+	if p.GenerateName == "" || r.Group != "" && r.Group != "metrics.k8s.io" {
 		return false
 	}
 	switch resource, _, _ := strings.Cut(r.Resource, "/"); resource {

@@ -66,7 +66,7 @@ func TestTheRemedyPointsOutRulesThatExceedTheRequest(t *testing.T) {
 	} {
 		denied := []observation.Observation{observation.Once(observation.Failure{Kind: observation.Forbidden, Request: r}, now)}
 		remedy := newEngine(NewSnapshot(now, nil)).deniedGroup(p, denied).Remedy
-		if _, got, _ := strings.Cut(remedy, "allows it to "); got != want {
+		if _, got, _ := strings.Cut(remedy, "allows the service account to "); got != want {
 			t.Errorf("%#v: remedy %q, want a warning about %q", r, remedy, want)
 		}
 	}
