@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 // Machine simulates another host with a network namespace that has one link, to the real host. It shares the host's
@@ -27,6 +29,10 @@ func NewMachine(name string) (*Machine, error) {
 
 // NewMachineIPv6 creates an IPv6-only Machine.
 func NewMachineIPv6(name string) (*Machine, error) {
+	// The host routes between Machines. Unlike IPv4's, IPv6's per-link forwarding setting is not enough for that.
+	if err := podnet.ForwardIPv6(); err != nil {
+		return nil, fmt.Errorf("enable IPv6 forwarding on the host: %w", err)
+	}
 	sum := nameHash(name)
 	// 2001:2::/48 is reserved for benchmarking (RFC 5180).
 	return newMachine(name, netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 6: byte(sum >> 24), byte(sum >> 16), byte(sum >> 8), byte(sum)}), 64)

@@ -71,9 +71,9 @@ func setIPv6(link, setting, value string) error {
 // enableIPv6 enables IPv6 on one of our links, even if it is disabled by default.
 func enableIPv6(link string) error { return setIPv6(link, "disable_ipv6", "0") }
 
-// forwardIPv6 enables IPv6 forwarding. Linux then ignores router advertisements, which may provide the host's address
+// ForwardIPv6 enables IPv6 forwarding. Linux then ignores router advertisements, which may provide the host's address
 // and default route, unless accept_ra is 2. Links that currently accept them are therefore switched to 2.
-func forwardIPv6() error {
+func ForwardIPv6() error {
 	forwards, err := readIPv6("all", "forwarding")
 	if err != nil || forwards == "1" {
 		return err

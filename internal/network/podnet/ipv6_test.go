@@ -53,7 +53,7 @@ func TestPodsHaveAnAddressOfEachFamily(t *testing.T) {
 // Linux ignores router advertisements once it forwards packets itself, unless it is configured not to.
 func TestRouterAdvertisementsWithForwarding(t *testing.T) {
 	within(t, netnstest.New(t, "machine"), func() error {
-		err := errors.Join(setIPv6("lo", "accept_ra", "1"), forwardIPv6())
+		err := errors.Join(setIPv6("lo", "accept_ra", "1"), ForwardIPv6())
 		accepts, _ := os.ReadFile(ipv6Settings + "/lo/accept_ra")
 		forwards, _ := os.ReadFile(ipv6Settings + "/all/forwarding")
 		if got := strings.TrimSpace(string(accepts)) + strings.TrimSpace(string(forwards)); got != "21" {

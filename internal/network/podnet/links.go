@@ -132,7 +132,7 @@ func addSubnet(link netlink.Link, s Subnet) error {
 		}
 	}
 	if s.Pods.Addr().Is6() {
-		return forwardIPv6()
+		return ForwardIPv6()
 	}
 	return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0)
 }
