@@ -139,10 +139,11 @@ func (s *execSession) Resize(size WindowSize) error {
 	if s.terminal == nil {
 		return fmt.Errorf("exec without a terminal: %w", ErrInvalid)
 	}
-	return setWindowSize(s.terminal, size)
+	return SetWindowSize(s.terminal, size)
 }
 
-func setWindowSize(terminal *os.File, size WindowSize) error {
+// SetWindowSize resizes a terminal.
+func SetWindowSize(terminal *os.File, size WindowSize) error {
 	raw, err := terminal.SyscallConn()
 	if err != nil {
 		return err

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/crilog"
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
@@ -190,18 +188,7 @@ func (s *Server) resize(r keeper.ResizeRequest) error {
 	if c.streams == nil || c.streams.terminal == nil {
 		return fmt.Errorf("container %s has no terminal: %w", r.ID, keeper.ErrInvalid)
 	}
-	raw, err := c.streams.terminal.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var ierr error
-	err = raw.Control(func(fd uintptr) {
-		ierr = unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Row: r.Size.Height, Col: r.Size.Width})
-	})
-	if err == nil {
-		err = ierr
-	}
-	if err != nil {
+	if err := keeper.SetWindowSize(c.streams.terminal, r.Size); err != nil {
 		return fmt.Errorf("resize terminal of container %s: %w", r.ID, err)
 	}
 	return nil
