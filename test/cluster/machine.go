@@ -29,7 +29,7 @@ func NewMachine(name string) (*Machine, error) {
 
 // NewMachineIPv6 creates an IPv6-only Machine.
 func NewMachineIPv6(name string) (*Machine, error) {
-	// The host routes between Machines. Unlike IPv4's, IPv6's per-link forwarding setting is not enough for that.
+	// The host routes between Machines. For IPv6, that needs net.ipv6.conf.all.forwarding, not just the link's sysctl.
 	if err := podnet.ForwardIPv6(); err != nil {
 		return nil, fmt.Errorf("enable IPv6 forwarding on the host: %w", err)
 	}
