@@ -20,6 +20,7 @@ type Forward struct {
 	Servers       []Server
 	Policy        string // random, round_robin, sequential, or "" if unspecified
 	ForceTCP      bool
+	PreferUDP     bool // use UDP even if the client used TCP; ForceTCP overrides it
 	TLSServerName string
 	CAs           *x509.CertPool // nil means the host's
 	MaxConcurrent uint32         // 0 means no limit
@@ -112,8 +113,8 @@ func (f *Forward) parseOption(o *directive, p *parser) (err error) {
 			f.Failover = append(f.Failover, rcode)
 		}
 		err = o.wantArgs(1, math.MaxInt)
-	case "prefer_udp": // always the case
-		err = o.wantArgs(0, 0)
+	case "prefer_udp":
+		f.PreferUDP, err = true, o.wantArgs(0, 0)
 	// The rest tune CoreDNS's connections, and change no response.
 	case "max_fails":
 		o.unused = o.name

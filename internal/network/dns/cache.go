@@ -82,6 +82,7 @@ func (c *answerCache) get(k cacheKey, now time.Time, keepTTL bool) (*dns.Msg, bo
 		return nil, false
 	}
 	m := e.answer.Copy()
+	m.Authoritative = true // as in CoreDNS, for old versions of glibc
 	if keepTTL {
 		return m, true
 	}

@@ -15,7 +15,8 @@ import (
 type query struct {
 	dns.Question
 	dnssec, noCheck bool
-	aliases         int // number of ExternalName Services that led to this question
+	tcp             bool // whether the client used TCP
+	aliases         int  // number of ExternalName Services that led to this question
 }
 
 // handler returns a response that the caller may modify. An error results in SERVFAIL.

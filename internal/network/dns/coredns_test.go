@@ -50,11 +50,19 @@ func TestCorefiles(t *testing.T) {
 }
 
 // replay sends the query at the start of each line, and returns the lines with the new responses.
+// After the name, +tcp selects TCP, and +aa adds the AA flag to the result.
 func replay(t *testing.T, server, lines string) (out string) {
 	for line := range strings.Lines(lines) {
-		words := strings.Fields(line)
-		m := ask(t, udp, server, words[0], words[1])
+		request, _, _ := strings.Cut(line, "=>")
+		words, client := strings.Fields(request), udp
+		if slices.Contains(words, "+tcp") {
+			client = tcp
+		}
+		m := ask(t, client, server, words[0], words[1])
 		var parts []string
+		if slices.Contains(words, "+aa") {
+			parts = append(parts, fmt.Sprint("AA=", m.Authoritative))
+		}
 		for _, rr := range m.Answer {
 			parts = append(parts, strings.Join(strings.Fields(rr.String()), " "))
 		}
@@ -65,7 +73,7 @@ func replay(t *testing.T, server, lines string) (out string) {
 		if q := m.Question[0]; q.Name != dns.Fqdn(words[1]) || dns.TypeToString[q.Qtype] != words[0] {
 			parts = append(parts, "another question")
 		}
-		out += fmt.Sprintf("%s %s => %s\n", words[0], words[1], strings.Join(append([]string{dns.RcodeToString[m.Rcode]}, parts...), " | "))
+		out += fmt.Sprintf("%s => %s\n", strings.Join(words, " "), strings.Join(append([]string{dns.RcodeToString[m.Rcode]}, parts...), " | "))
 	}
 	return out
 }

@@ -59,19 +59,18 @@ func (s *Server) withForward(config corefile.Forward, next handler) handler {
 		case toNode && isSingleLabel(q.Question):
 			return withRcode(dns.RcodeNameError), nil
 		}
-		k := keyOf(q)
-		k.name = q.Name // some clients expect their own spelling in the response
-		return f.resolve(ctx, k)
+		return f.resolve(ctx, q)
 	}
 }
 
-// resolve sends one upstream query for all clients that concurrently ask the same.
-func (f *forwarder) resolve(ctx context.Context, k cacheKey) (*dns.Msg, error) {
+// resolve sends one upstream query for all clients that concurrently ask the same, with the same protocol and
+// letter case: some clients expect their own spelling in the response.
+func (f *forwarder) resolve(ctx context.Context, q query) (*dns.Msg, error) {
 	defer f.inFlight.Add(-1)
 	if n := f.inFlight.Add(1); f.MaxConcurrent > 0 && n > int64(f.MaxConcurrent) {
 		return withRcode(dns.RcodeRefused), nil
 	}
-	answer, err, _ := f.flights.Do(fmt.Sprint(k), func() (any, error) { return f.exchange(ctx, k) })
+	answer, err, _ := f.flights.Do(fmt.Sprint(keyOf(q), q.Name, q.tcp), func() (any, error) { return f.exchange(ctx, q) })
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +83,7 @@ func isSingleLabel(q dns.Question) bool {
 	return (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA) && dns.CountLabel(q.Name) == 1
 }
 
-func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) {
+func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 	if !f.node.slots.TryAcquire(1) {
 		return nil, errTooMany
 	}
@@ -101,7 +100,7 @@ func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) 
 		rejected *dns.Msg // the last response with a failover code
 	)
 	for i, server := range slices.Concat(servers, servers) {
-		m, err := f.exchangeWith(ctx, server, k)
+		m, err := f.exchangeWith(ctx, server, q)
 		if err == nil && !slices.Contains(f.Failover, m.Rcode) {
 			return m, nil
 		}
@@ -122,11 +121,11 @@ func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) 
 	return nil, fmt.Errorf("no upstream server is left after %s", dns.RcodeToString[rejected.Rcode])
 }
 
-func (f *forwarder) networkTo(server corefile.Server) string {
+func (f *forwarder) networkTo(server corefile.Server, q query) string {
 	switch {
 	case server.TLS:
 		return "tcp-tls"
-	case f.ForceTCP:
+	case f.ForceTCP, q.tcp && !f.PreferUDP:
 		return "tcp"
 	}
 	return "udp"
@@ -138,31 +137,31 @@ func lacksEDNS(answer *dns.Msg) bool {
 	return (answer.Rcode == dns.RcodeFormatError || answer.Rcode == dns.RcodeNotImplemented) && answer.IsEdns0() == nil
 }
 
-func (f *forwarder) exchangeWith(ctx context.Context, server corefile.Server, k cacheKey) (*dns.Msg, error) {
+func (f *forwarder) exchangeWith(ctx context.Context, server corefile.Server, q query) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	m := new(dns.Msg).SetQuestion(k.name, k.qtype)
-	m.Question[0].Qclass = k.qclass
-	m.CheckingDisabled = k.noCheck
-	m.SetEdns0(udpSize, k.dnssec)
+	m := new(dns.Msg).SetQuestion(q.Name, q.Qtype)
+	m.Question[0].Qclass = q.Qclass
+	m.CheckingDisabled = q.noCheck
+	m.SetEdns0(udpSize, q.dnssec)
 	secure := &tls.Config{ServerName: cmp.Or(server.Name, f.TLSServerName), RootCAs: f.CAs, ClientSessionCache: f.sessions}
 	over := func(network string) (*dns.Msg, error) {
 		client := dns.Client{Net: network, UDPSize: udpSize, TLSConfig: secure}
 		answer, _, err := client.ExchangeContext(ctx, m, server.Addr.String())
 		return answer, err
 	}
-	answer, err := over(f.networkTo(server))
+	answer, err := over(f.networkTo(server, q))
 	if err == nil && lacksEDNS(answer) {
 		m.Extra = nil
-		answer, err = over(f.networkTo(server))
+		answer, err = over(f.networkTo(server, q))
 	}
-	if err == nil && answer.Truncated && f.networkTo(server) == "udp" {
+	if err == nil && answer.Truncated && f.networkTo(server, q) == "udp" {
 		answer, err = over("tcp")
 	}
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("query %s: %w", server.Addr, err)
-	case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, k.name) || answer.Question[0].Qtype != k.qtype:
+	case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, q.Name) || answer.Question[0].Qtype != q.Qtype:
 		return nil, fmt.Errorf("query %s: the response does not match the query", server.Addr)
 	}
 	// The OPT record belongs to this hop, and its Ttl field is not a TTL.

@@ -211,7 +211,7 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 	answer := new(dns.Msg).SetRcode(q, dns.RcodeRefused)
 	if _, clients := s.current(); clients.allows(w.RemoteAddr()) {
 		began := time.Now()
-		if !contain.Do("dns", fmt.Sprint(q.Question), func() { answer = s.answer(ctx, q) }) {
+		if !contain.Do("dns", fmt.Sprint(q.Question), func() { answer = s.answer(ctx, q, overTCP(w)) }) {
 			answer.Rcode = dns.RcodeServerFailure
 		}
 		if len(q.Question) == 1 {
@@ -229,9 +229,11 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 	}
 }
 
+func overTCP(w dns.ResponseWriter) bool { return w.RemoteAddr().Network() == "tcp" }
+
 // responseLimit returns the size of the largest response that the client accepts, in bytes.
 func responseLimit(w dns.ResponseWriter, q *dns.Msg) int {
-	if _, isUDP := w.RemoteAddr().(*net.UDPAddr); !isUDP {
+	if overTCP(w) {
 		return dns.MaxMsgSize
 	}
 	if o := q.IsEdns0(); o != nil {
@@ -240,7 +242,7 @@ func responseLimit(w dns.ResponseWriter, q *dns.Msg) int {
 	return dns.MinMsgSize
 }
 
-func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
+func (s *Server) answer(ctx context.Context, q *dns.Msg, tcp bool) *dns.Msg {
 	reply := new(dns.Msg).SetReply(q)
 	reply.RecursionAvailable = true
 	edns := q.IsEdns0()
@@ -255,7 +257,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 		reply.Rcode = dns.RcodeRefused
 		return reply
 	}
-	m := s.resolve(ctx, *s.blocks.Load(), query{Question: q.Question[0], dnssec: edns != nil && edns.Do(), noCheck: q.CheckingDisabled})
+	m := s.resolve(ctx, *s.blocks.Load(), query{Question: q.Question[0], dnssec: edns != nil && edns.Do(), noCheck: q.CheckingDisabled, tcp: tcp})
 	reply.Rcode, reply.Authoritative, reply.AuthenticatedData = m.Rcode, m.Authoritative, m.AuthenticatedData
 	reply.Answer, reply.Ns, reply.Extra = m.Answer, m.Ns, m.Extra
 	return reply
