@@ -10,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -26,7 +27,7 @@ func UseCluster(l layout.Layout) error {
 	case errors.Is(err, fs.ErrNotExist) && datadir.IsDefault(l.Data) && fspath.Exists(clientcmd.RecommendedHomeFile):
 		return nil
 	case errors.Is(err, fs.ErrNotExist) && fspath.Exists(l.Cluster()):
-		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
+		return explainMissingKubeconfig(l)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("there is no cluster in %s; start one with: %s", l.Data, datadir.Reader(l.Data).Line(advice.Run("up")))
 	case errors.Is(err, fs.ErrPermission):
@@ -35,6 +36,20 @@ func UseCluster(l layout.Layout) error {
 		return err
 	}
 	return os.Setenv("KUBECONFIG", l.Kubeconfig())
+}
+
+// explainMissingKubeconfig distinguishes an agent, which never has one, from a server whose first start has not finished.
+func explainMissingKubeconfig(l layout.Layout) error {
+	saved, err := config.ReadCluster(l.Cluster())
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return process.ErrNotRoot
+	case err != nil:
+		return err
+	case saved.Server != "":
+		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
+	}
+	return fmt.Errorf("the cluster in %s has no kubeconfig until it starts; start it with: %s", l.Data, datadir.Reader(l.Data).Line(advice.Run("up")))
 }
 
 // UseOwnContext points kubectl at the cluster's context in the user's own kubeconfig. It returns args, with --context
