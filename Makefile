@@ -104,6 +104,7 @@ SUITES ?= test simulation clients install-test tutorial-test driver-test why-tes
 	critest registry-conformance kubectl-tests conformance node-conformance \
 	compare compare-older compare-pods compare-controllers compare-dns compare-lists
 verify: setup ## all suites, for many hours: VMs, torture, upstream's suites, differential tests
+	$(foreach path,$(filter-out test,$(wildcard $(SUITES))),$(error $(path) is a file or directory, not a suite))
 	@go run ./test/verify $(if $(LIST),-list) $(SUITES)
 
 simulation:

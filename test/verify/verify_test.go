@@ -54,6 +54,7 @@ func TestOnlyAPassOnTheSameCodeIsSkipped(t *testing.T) {
 	t.Chdir(t.TempDir())
 	shell(t, repository+"; echo false >.cache/b")
 	expect(t, "a", "", false, "FOCUS changes", "FOCUS=one")
+	expect(t, "a", "", false, "UPSTREAM changes", "UPSTREAM=1")
 	expect(t, "a b c", "abc", false, `b +\| failed +\| [0-9a-f]{8} \| \w+s`, "MAKEFLAGS=i")
 	shell(t, "echo 'touch docs/reference/conformance.md' >.cache/b")
 	expect(t, "a b c", "b", true, `b +\| passed at attempt 2`)
