@@ -72,10 +72,19 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	c.loop = reconcile.New("daemonset", 2, reconcile.ForEach(func(namespace, name string) (*appsv1.DaemonSet, error) { return c.sets.DaemonSets(namespace).Get(name) }, c.reconcile))
 	return c.loop, errors.Join(
 		c.loop.WatchOwners(informer.DaemonSets(factory).Informer(), c.control.Forget, c.latest.Forget, c.revisions.Forget),
-		c.loop.WatchChanges(informer.ControllerRevisions(factory).Informer(), podcontrol.OwnerKeys(Kind.GroupKind(), c.matchingKeys)),
+		c.loop.WatchChanges(informer.ControllerRevisions(factory).Informer(), c.revisionChanged),
 		c.loop.WatchChanges(informer.Pods(factory).Informer(), podcontrol.OwnerKeys(Kind.GroupKind(), c.matchingKeys)),
 		c.loop.WatchChanges(informer.Nodes(factory).Informer(), c.nodeChanged),
 	)
+}
+
+// revisionChanged returns the keys of the DaemonSets that own a revision or may adopt it. As upstream, it ignores a new
+// revision that already has a controller: a conformance test creates such a duplicate, and expects both to remain.
+func (c *controller) revisionChanged(old, current any) []string {
+	if r, ok := current.(*appsv1.ControllerRevision); ok && old == nil && r.DeletionTimestamp == nil && metav1.GetControllerOfNoCopy(r) != nil {
+		return nil
+	}
+	return podcontrol.OwnerKeys(Kind.GroupKind(), c.matchingKeys)(old, current)
 }
 
 // nodeChanged returns the keys of all DaemonSets when a node is added or deleted, or when its labels or taints change.
