@@ -82,7 +82,7 @@ func (c *answerCache) get(k cacheKey, now time.Time, keepTTL bool) (*dns.Msg, bo
 		return nil, false
 	}
 	m := e.answer.Copy()
-	m.Authoritative = true // as in CoreDNS, for old versions of glibc
+	m.Authoritative = true // as in CoreDNS: some old stub resolvers discard responses without the AA flag
 	if keepTTL {
 		return m, true
 	}

@@ -79,7 +79,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 }
 
 // revisionChanged returns the keys of the DaemonSets that own a revision or may adopt it. As upstream, it ignores a new
-// revision that already has a controller: a conformance test creates such a duplicate, and expects both to remain.
+// revision that already has a controller: a conformance test adds a copy of the current revision, and fails if a sync
+// deduplicates the two.
 func (c *controller) revisionChanged(old, current any) []string {
 	if r, ok := current.(*appsv1.ControllerRevision); ok && old == nil && r.DeletionTimestamp == nil && metav1.GetControllerOfNoCopy(r) != nil {
 		return nil
