@@ -38,7 +38,7 @@ func UseCluster(l layout.Layout) error {
 	return os.Setenv("KUBECONFIG", l.Kubeconfig())
 }
 
-// explainMissingKubeconfig distinguishes an agent, which never has one, from a server whose first start has not finished.
+// explainMissingKubeconfig distinguishes an agent, which never has one, from a server whose first start or join has not finished.
 func explainMissingKubeconfig(l layout.Layout) error {
 	saved, err := config.ReadCluster(l.Cluster())
 	switch {
@@ -46,6 +46,8 @@ func explainMissingKubeconfig(l layout.Layout) error {
 		return process.ErrNotRoot
 	case err != nil:
 		return err
+	case saved.Server != "" && !saved.Pods.IsValid():
+		return fmt.Errorf("the node in %s has not finished joining %s: run this command on a server", l.Data, saved.Server)
 	case saved.Server != "":
 		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
 	}
