@@ -31,27 +31,31 @@ const (
 var (
 	errNoUpstream = errors.New("there is no upstream server other than this one")
 	errTooMany    = errors.New("too many concurrent upstream queries")
+	errTCPRetry   = errors.New("retry over TCP after a truncated response")
 )
 
 // forwarder is one forward directive.
 type forwarder struct {
 	corefile.Forward
 	node     *upstreams
-	order    serverOrder
 	flights  singleflight.Group
 	inFlight atomic.Int64
 	sessions tls.ClientSessionCache
+	// Each client protocol has its own order, because a firewall may block only one of them.
+	udpOrder, tcpOrder serverOrder
 }
 
 // withForward sends queries to upstream servers. By default, the servers of resolv.conf are used as the node's own
 // resolver uses them: in order, and going on to the next one after an error response.
 func (s *Server) withForward(config corefile.Forward, next handler) handler {
-	f := &forwarder{Forward: config, node: s.upstreams, order: serverOrder{policy: cmp.Or(config.Policy, "random")}}
+	f := &forwarder{Forward: config, node: s.upstreams}
 	f.sessions = tls.NewLRUClientSessionCache(len(f.Servers))
 	toNode := slices.Contains(f.Servers, corefile.ResolvConf)
 	if toNode && f.Policy == "" {
-		f.order.policy, f.Failover = lastGood, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
+		f.Policy, f.Failover = lastGood, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
 	}
+	f.Policy = cmp.Or(f.Policy, "random")
+	f.udpOrder.policy, f.tcpOrder.policy = f.Policy, f.Policy
 	return func(ctx context.Context, q query) (*dns.Msg, error) {
 		switch {
 		case !f.From.Contain(q.Name) || f.Except.Contain(q.Name) && !slices.Contains(f.From, dns.CanonicalName(q.Name)):
@@ -91,7 +95,11 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 	// Detach from the first client's context, because other clients may be waiting for the same response.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
 	defer cancel()
-	servers := f.order.arrange(f.node.expand(f.Servers, time.Now()), time.Now())
+	order := &f.udpOrder
+	if q.tcp {
+		order = &f.tcpOrder
+	}
+	servers := order.arrange(f.node.expand(f.Servers, time.Now()), time.Now())
 	if len(servers) == 0 {
 		return nil, errNoUpstream
 	}
@@ -104,8 +112,8 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 		if err == nil && !slices.Contains(f.Failover, m.Rcode) {
 			return m, nil
 		}
-		if err != nil || f.order.policy == lastGood {
-			f.order.failed(server, time.Now())
+		if err != nil && !errors.Is(err, errTCPRetry) {
+			order.failed(server, time.Now())
 		}
 		failures, rejected = append(failures, err), cmp.Or(m, rejected)
 		if ctx.Err() != nil || rejected != nil && i+1 >= len(servers) {
@@ -115,7 +123,7 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 	switch {
 	case rejected == nil:
 		return nil, errors.Join(failures...)
-	case f.order.policy == lastGood:
+	case f.Policy == lastGood:
 		return rejected, nil
 	}
 	return nil, fmt.Errorf("no upstream server is left after %s", dns.RcodeToString[rejected.Rcode])
@@ -156,7 +164,9 @@ func (f *forwarder) exchangeWith(ctx context.Context, server corefile.Server, q 
 		answer, err = over(f.networkTo(server, q))
 	}
 	if err == nil && answer.Truncated && f.networkTo(server, q) == "udp" {
-		answer, err = over("tcp")
+		if answer, err = over("tcp"); err != nil {
+			err = fmt.Errorf("%w: %w", errTCPRetry, err)
+		}
 	}
 	switch {
 	case err != nil:

@@ -39,6 +39,12 @@ func (e *elsewhere) questions() []string {
 func serveElsewhere(t *testing.T, addr string) *elsewhere {
 	t.Helper()
 	e := &elsewhere{addr: netip.MustParseAddr(addr)}
+	serveHandler(t, addr, e.serve)
+	return e
+}
+
+func serveHandler(t *testing.T, addr string, handler dns.HandlerFunc) {
+	t.Helper()
 	udp, err := net.ListenPacket("udp", addr+":53")
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +53,6 @@ func serveElsewhere(t *testing.T, addr string) *elsewhere {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handler := dns.HandlerFunc(e.serve)
 	for _, s := range []*dns.Server{{PacketConn: udp, Handler: handler}, {Listener: tcp, Handler: handler}} {
 		started := make(chan struct{})
 		s.NotifyStartedFunc = func() { close(started) }
@@ -56,7 +61,6 @@ func serveElsewhere(t *testing.T, addr string) *elsewhere {
 		<-started
 		t.Cleanup(func() { _ = s.Shutdown(); <-ended })
 	}
-	return e
 }
 
 // serve: "big" names have more records than a datagram holds, "no" names don't exist, "plain" ones only without EDNS.

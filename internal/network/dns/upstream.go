@@ -76,7 +76,7 @@ func (u *upstreams) expand(configured []corefile.Server, now time.Time) (servers
 }
 
 const (
-	// lastGood is the policy that stays with a server until it fails.
+	// lastGood is the policy that stays with a server until it fails to respond.
 	lastGood = "last good"
 	// downPeriod is how long the other policies try a failed server last.
 	downPeriod = 10 * time.Second
