@@ -112,6 +112,7 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 		if err == nil && !slices.Contains(f.Failover, m.Rcode) {
 			return m, nil
 		}
+		// A server whose TCP retry failed has still responded over UDP, so it keeps its position.
 		if err != nil && !errors.Is(err, errTCPRetry) {
 			order.failed(server, time.Now())
 		}
