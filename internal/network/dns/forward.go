@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,12 +28,13 @@ const (
 	maxInFlight = 1000
 	// udpSize is the EDNS buffer size that avoids fragmentation (DNS flag day 2020).
 	udpSize = 1232
+	// nodeOrder is the default policy for the servers of resolv.conf.
+	nodeOrder = "node order"
 )
 
 var (
 	errNoUpstream = errors.New("there is no upstream server other than this one")
 	errTooMany    = errors.New("too many concurrent upstream queries")
-	errTCPRetry   = errors.New("retry over TCP after a truncated response")
 )
 
 // forwarder is one forward directive.
@@ -41,21 +44,22 @@ type forwarder struct {
 	flights  singleflight.Group
 	inFlight atomic.Int64
 	sessions tls.ClientSessionCache
-	// Each client protocol has its own order, because a firewall may block only one of them.
-	udpOrder, tcpOrder serverOrder
+	turn     atomic.Uint64 // for round_robin
+	suspects sync.Map      // the routes that are being checked; true after a failed check
+	replaced func() bool   // reports whether another Corefile has been loaded
 }
 
 // withForward sends queries to upstream servers. By default, the servers of resolv.conf are used as the node's own
 // resolver uses them: in order, and going on to the next one after an error response.
 func (s *Server) withForward(config corefile.Forward, next handler) handler {
-	f := &forwarder{Forward: config, node: s.upstreams}
+	generation := s.generation.Load()
+	f := &forwarder{Forward: config, node: s.upstreams, replaced: func() bool { return s.generation.Load() != generation }}
 	f.sessions = tls.NewLRUClientSessionCache(len(f.Servers))
 	toNode := slices.Contains(f.Servers, corefile.ResolvConf)
 	if toNode && f.Policy == "" {
-		f.Policy, f.Failover = lastGood, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
+		f.Policy, f.Failover = nodeOrder, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
 	}
 	f.Policy = cmp.Or(f.Policy, "random")
-	f.udpOrder.policy, f.tcpOrder.policy = f.Policy, f.Policy
 	return func(ctx context.Context, q query) (*dns.Msg, error) {
 		switch {
 		case !f.From.Contain(q.Name) || f.Except.Contain(q.Name) && !slices.Contains(f.From, dns.CanonicalName(q.Name)):
@@ -93,41 +97,62 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 	}
 	defer f.node.slots.Release(1)
 	// Detach from the first client's context, because other clients may be waiting for the same response.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
+	detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
 	defer cancel()
-	order := &f.udpOrder
-	if q.tcp {
-		order = &f.tcpOrder
-	}
-	servers := order.arrange(f.node.expand(f.Servers, time.Now()), time.Now())
-	if len(servers) == 0 {
+	routes := f.routesFor(q)
+	if len(routes) == 0 {
 		return nil, errNoUpstream
 	}
 	var (
 		failures []error
 		rejected *dns.Msg // the last response with a failover code
 	)
-	for i, server := range slices.Concat(servers, servers) {
-		m, err := f.exchangeWith(ctx, server, q)
+	for i, r := range slices.Concat(routes, routes) {
+		m, err := f.exchangeWith(detached, r, q)
 		if err == nil && !slices.Contains(f.Failover, m.Rcode) {
 			return m, nil
 		}
-		// A server whose TCP retry failed has still responded over UDP, so it keeps its position.
-		if err != nil && !errors.Is(err, errTCPRetry) {
-			order.failed(server, time.Now())
+		if err != nil && len(routes) > 1 {
+			f.suspect(ctx, r)
 		}
 		failures, rejected = append(failures, err), cmp.Or(m, rejected)
-		if ctx.Err() != nil || rejected != nil && i+1 >= len(servers) {
+		if detached.Err() != nil || rejected != nil && i+1 >= len(routes) {
 			break
 		}
 	}
 	switch {
 	case rejected == nil:
 		return nil, errors.Join(failures...)
-	case f.Policy == lastGood:
+	case f.Policy == nodeOrder:
 		return rejected, nil
 	}
 	return nil, fmt.Errorf("no upstream server is left after %s", dns.RcodeToString[rejected.Rcode])
+}
+
+// routesFor returns a route to each server, ordered by the policy, with the unhealthy ones last.
+func (f *forwarder) routesFor(q query) []route {
+	servers := f.node.expand(f.Servers, time.Now())
+	switch f.Policy {
+	case "random":
+		rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	case "round_robin":
+		first := f.turn.Add(1) % uint64(max(1, len(servers)))
+		servers = slices.Concat(servers[first:], servers[:first])
+	}
+	var healthy, unhealthy []route
+	for _, server := range servers {
+		if r := (route{server, f.networkTo(server, q)}); f.isDown(r) {
+			unhealthy = append(unhealthy, r)
+		} else {
+			healthy = append(healthy, r)
+		}
+	}
+	return append(healthy, unhealthy...)
+}
+
+func (f *forwarder) clientFor(r route) *dns.Client {
+	secure := &tls.Config{ServerName: cmp.Or(r.Name, f.TLSServerName), RootCAs: f.CAs, ClientSessionCache: f.sessions}
+	return &dns.Client{Net: r.network, UDPSize: udpSize, TLSConfig: secure}
 }
 
 func (f *forwarder) networkTo(server corefile.Server, q query) string {
@@ -146,34 +171,30 @@ func lacksEDNS(answer *dns.Msg) bool {
 	return (answer.Rcode == dns.RcodeFormatError || answer.Rcode == dns.RcodeNotImplemented) && answer.IsEdns0() == nil
 }
 
-func (f *forwarder) exchangeWith(ctx context.Context, server corefile.Server, q query) (*dns.Msg, error) {
+func (f *forwarder) exchangeWith(ctx context.Context, r route, q query) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	m := new(dns.Msg).SetQuestion(q.Name, q.Qtype)
 	m.Question[0].Qclass = q.Qclass
 	m.CheckingDisabled = q.noCheck
 	m.SetEdns0(udpSize, q.dnssec)
-	secure := &tls.Config{ServerName: cmp.Or(server.Name, f.TLSServerName), RootCAs: f.CAs, ClientSessionCache: f.sessions}
 	over := func(network string) (*dns.Msg, error) {
-		client := dns.Client{Net: network, UDPSize: udpSize, TLSConfig: secure}
-		answer, _, err := client.ExchangeContext(ctx, m, server.Addr.String())
+		answer, _, err := f.clientFor(route{r.Server, network}).ExchangeContext(ctx, m, r.Addr.String())
 		return answer, err
 	}
-	answer, err := over(f.networkTo(server, q))
+	answer, err := over(r.network)
 	if err == nil && lacksEDNS(answer) {
 		m.Extra = nil
-		answer, err = over(f.networkTo(server, q))
+		answer, err = over(r.network)
 	}
-	if err == nil && answer.Truncated && f.networkTo(server, q) == "udp" {
-		if answer, err = over("tcp"); err != nil {
-			err = fmt.Errorf("%w: %w", errTCPRetry, err)
-		}
+	if err == nil && answer.Truncated && r.network == "udp" {
+		answer, err = over("tcp")
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("query %s: %w", server.Addr, err)
+		return nil, fmt.Errorf("query %s: %w", r.Addr, err)
 	case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, q.Name) || answer.Question[0].Qtype != q.Qtype:
-		return nil, fmt.Errorf("query %s: the response does not match the query", server.Addr)
+		return nil, fmt.Errorf("query %s: the response does not match the query", r.Addr)
 	}
 	// The OPT record belongs to this hop, and its Ttl field is not a TTL.
 	answer.Extra = slices.DeleteFunc(answer.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })

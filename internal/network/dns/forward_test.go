@@ -1,16 +1,22 @@
 package dns
 
 import (
+	"fmt"
 	"net/netip"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 )
 
 // The first resolver may be the only one that knows internal names, so one pod's query must not divert all others.
 func TestAResolverThatRespondsOverUDPStaysFirst(t *testing.T) {
-	for name, client := range map[string]dns.Client{"www.example.com": tcp, "big.example.com": udp, "bogus.example.com": udp} {
+	for name, client := range map[string]dns.Client{
+		"www.example.com": tcp, "big.example.com": udp, "bogus.example.com": udp, "slow.example.com": udp, "garbled.example.com": udp,
+	} {
 		t.Run(name, func(t *testing.T) {
 			first := &elsewhere{addr: netip.MustParseAddr("127.153.0.3")}
 			serveHandler(t, first.addr.String(), func(w dns.ResponseWriter, q *dns.Msg) {
@@ -19,6 +25,9 @@ func TestAResolverThatRespondsOverUDPStaysFirst(t *testing.T) {
 					_ = w.Close()
 				case strings.HasPrefix(q.Question[0].Name, "bogus."):
 					_ = w.WriteMsg(new(dns.Msg).SetRcode(q, dns.RcodeServerFailure))
+				case strings.HasPrefix(q.Question[0].Name, "slow."):
+				case strings.HasPrefix(q.Question[0].Name, "garbled."):
+					_, _ = w.Write([]byte{1, 2, 3})
 				default:
 					first.serve(w, q)
 				}
@@ -30,6 +39,75 @@ func TestAResolverThatRespondsOverUDPStaysFirst(t *testing.T) {
 			if a := ask(t, udp, server, "TXT", "who.example.com"); !strings.Contains(a.String(), first.addr.String()) {
 				t.Errorf("the next query did not go to %s: %v", first.addr, a.Answer)
 			}
+		})
+	}
+}
+
+// flaky is a resolver that sends only garbage until it is repaired, and then refuses health checks.
+type flaky struct {
+	elsewhere
+	repaired        atomic.Bool
+	queries, checks atomic.Int32
+}
+
+func serveFlaky(t *testing.T) *flaky {
+	t.Helper()
+	f := &flaky{elsewhere: elsewhere{addr: netip.MustParseAddr("127.153.0.3")}}
+	serveHandler(t, f.addr.String(), func(w dns.ResponseWriter, q *dns.Msg) {
+		isCheck := q.Question[0].Name == "."
+		if isCheck {
+			f.checks.Add(1)
+		} else {
+			f.queries.Add(1)
+		}
+		switch {
+		case !f.repaired.Load():
+			_, _ = w.Write([]byte{1, 2, 3})
+		case isCheck:
+			_ = w.WriteMsg(&dns.Msg{MsgHdr: dns.MsgHdr{Id: q.Id, Response: true, Rcode: dns.RcodeRefused}})
+		default:
+			f.serve(w, q)
+		}
+	})
+	return f
+}
+
+func TestAFailedResolverIsTriedLastUntilItRecovers(t *testing.T) {
+	for _, option := range []string{"", "policy sequential", "force_tcp"} {
+		t.Run(option, func(t *testing.T) {
+			client, first := testClient(t), serveFlaky(t)
+			setCorefile(t, client, fmt.Sprintf(". {\nforward . /etc/resolv.conf {\n%s\n}\n}", option))
+			server := serveCluster(t, client, func(*Config) {}, first.addr, serveElsewhere(t, "127.153.0.2").addr)
+			ask(t, udp, server, "A", "a.example.com")
+			eventually(t, "a second check", func() bool { return first.checks.Load() > 1 })
+			if a := ask(t, udp, server, "A", "b.example.com"); len(a.Answer) != 1 || first.queries.Load() != 1 {
+				t.Errorf("the failed resolver got %d queries, want 1; response: %v", first.queries.Load(), a)
+			}
+			first.repaired.Store(true)
+			eventually(t, "the first resolver's return", func() bool {
+				return strings.Contains(ask(t, udp, server, "TXT", "who.example.com").String(), first.addr.String())
+			})
+		})
+	}
+}
+
+func TestHealthChecksEndWithTheConfiguration(t *testing.T) {
+	for _, file := range []string{"Corefile", "resolv.conf"} {
+		t.Run(file, func(t *testing.T) {
+			client, first, resolvConf := testClient(t), serveFlaky(t), ""
+			server := serveCluster(t, client, func(c *Config) { resolvConf = c.ResolvConf }, first.addr, serveElsewhere(t, "127.153.0.2").addr)
+			ask(t, udp, server, "A", "a.example.com")
+			eventually(t, "a check", func() bool { return first.checks.Load() > 0 })
+			if file == "Corefile" {
+				setCorefile(t, client, ". {\nforward . 127.153.0.2\n}")
+			} else {
+				check(t, os.Remove(resolvConf))
+			}
+			eventually(t, "the end of the checks", func() bool {
+				before := first.checks.Load()
+				time.Sleep(2 * checkPeriod)
+				return first.checks.Load() == before
+			})
 		})
 	}
 }

@@ -104,6 +104,7 @@ func (s *Server) load(data map[string]string) error {
 	if err != nil {
 		return err
 	}
+	s.generation.Add(1)
 	all := s.newBlocks(parsed)
 	// The node's clusterDomain may have changed since the ConfigMap was created, and its pods search that domain.
 	domain := dns.CanonicalName(s.zone.Domain)

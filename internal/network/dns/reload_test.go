@@ -3,7 +3,6 @@ package dns
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -140,16 +139,5 @@ func TestCacheTimes(t *testing.T) {
 				time.Sleep(4 * time.Second)
 			}
 		})
-	}
-}
-
-func TestAFailedServerIsTriedLast(t *testing.T) {
-	a, b := corefile.Server{Addr: netip.MustParseAddrPort("192.0.2.1:53")}, corefile.Server{Addr: netip.MustParseAddrPort("192.0.2.2:53")}
-	for policy, later := range map[string]corefile.Server{"sequential": a, lastGood: b} {
-		o, now := serverOrder{policy: policy}, time.Now()
-		o.failed(a, now)
-		if o.arrange([]corefile.Server{a, b}, now)[0] != b || o.arrange([]corefile.Server{a, b}, now.Add(2*downPeriod))[0] != later {
-			t.Errorf("%s: wrong order", policy)
-		}
 	}
 }

@@ -79,6 +79,7 @@ type Server struct {
 	queries, lookups *semaphore.Weighted
 	synced           []cache.DoneChecker
 	blocks           atomic.Pointer[blocks]
+	generation       atomic.Int64 // number of Corefiles loaded so far
 	reloader         *reloader
 	upstreams        *upstreams
 	errorLog         rate.Sometimes
@@ -173,6 +174,7 @@ func (s *Server) Addrs() (addrs []netip.AddrPort) {
 // Run serves queries until ctx is canceled. Queries that arrive before the informers have synced queue in the socket.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.close()
+	defer s.upstreams.checks.Wait()
 	if !cache.WaitFor(ctx, "", s.synced...) {
 		return nil
 	}

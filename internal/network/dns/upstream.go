@@ -1,8 +1,6 @@
 package dns
 
 import (
-	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"slices"
@@ -20,9 +18,10 @@ const resolvConfPeriod = 2 * time.Second
 
 // upstreams holds what all forwarders share, such as the resolvers in the node's resolv.conf.
 type upstreams struct {
-	path  string       // path of resolv.conf; nameservers on loopback addresses are allowed
-	own   []netip.Addr // this server's own addresses, skipped to avoid forwarding loops
-	slots *semaphore.Weighted
+	path   string       // path of resolv.conf; nameservers on loopback addresses are allowed
+	own    []netip.Addr // this server's own addresses, skipped to avoid forwarding loops
+	slots  *semaphore.Weighted
+	checks sync.WaitGroup // running health checks
 
 	mu      sync.Mutex
 	checked time.Time
@@ -73,47 +72,4 @@ func (u *upstreams) expand(configured []corefile.Server, now time.Time) (servers
 		}
 	}
 	return slices.DeleteFunc(servers, func(s corefile.Server) bool { return s.Addr.Port() == Port && slices.Contains(u.own, s.Addr.Addr()) })
-}
-
-const (
-	// lastGood is the policy that stays with a server until it fails to respond.
-	lastGood = "last good"
-	// downPeriod is how long the other policies try a failed server last.
-	downPeriod = 10 * time.Second
-)
-
-// serverOrder decides in which order a forwarder tries its servers.
-type serverOrder struct {
-	policy string
-
-	mu       sync.Mutex
-	turn     int
-	failures map[corefile.Server]time.Time
-}
-
-// arrange returns the servers by policy, with those that have failed last. It may modify its argument.
-func (o *serverOrder) arrange(servers []corefile.Server, now time.Time) []corefile.Server {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	switch o.policy {
-	case "random":
-		rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-	case "round_robin":
-		o.turn = (o.turn + 1) % max(1, len(servers))
-		servers = slices.Concat(servers[o.turn:], servers[:o.turn])
-	}
-	maps.DeleteFunc(o.failures, func(s corefile.Server, at time.Time) bool {
-		return !slices.Contains(servers, s) || o.policy != lastGood && now.Sub(at) > downPeriod
-	})
-	slices.SortStableFunc(servers, func(a, b corefile.Server) int { return o.failures[a].Compare(o.failures[b]) })
-	return servers
-}
-
-func (o *serverOrder) failed(server corefile.Server, now time.Time) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.failures == nil {
-		o.failures = map[corefile.Server]time.Time{}
-	}
-	o.failures[server] = now
 }

@@ -1,0 +1,65 @@
+package dns
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/proa-project/proa/internal/kube/contain"
+	"github.com/proa-project/proa/internal/kube/corefile"
+)
+
+// checkPeriod is the delay after a failed health check, and CoreDNS's default interval.
+const checkPeriod = 500 * time.Millisecond
+
+// route is an upstream server over one protocol. Health is tracked per route, because a firewall may block only UDP or TCP.
+type route struct {
+	corefile.Server
+	network string
+}
+
+func (f *forwarder) isDown(r route) bool {
+	state, _ := f.suspects.Load(r)
+	down, _ := state.(bool)
+	return down
+}
+
+// suspect starts checking a route, unless a check is running. A failed query alone does not make the route unhealthy,
+// because the name's own servers may be at fault.
+func (f *forwarder) suspect(ctx context.Context, r route) {
+	if _, checking := f.suspects.LoadOrStore(r, false); checking || ctx.Err() != nil {
+		return
+	}
+	f.node.checks.Go(func() {
+		defer f.suspects.Delete(r)
+		contain.Do("dns", r.Addr.String(), func() { f.check(ctx, r) })
+	})
+}
+
+// check marks a route as down until it works, it is no longer configured, or ctx is canceled.
+func (f *forwarder) check(ctx context.Context, r route) {
+	for !f.replaced() && slices.Contains(f.node.expand(f.Servers, time.Now()), r.Server) && !f.responds(ctx, r) {
+		f.suspects.Store(r, true)
+		select {
+		case <-time.After(checkPeriod):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// responds reports whether a query for the root zone gets any response. A server for internal zones may refuse it.
+func (f *forwarder) responds(ctx context.Context, r route) bool {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	client := f.clientFor(r)
+	conn, err := client.DialContext(ctx, r.Addr.String())
+	if err != nil {
+		return false
+	}
+	context.AfterFunc(ctx, func() { conn.Close() }) // the client does not interrupt a read on cancellation
+	m, _, _ := client.ExchangeWithConnContext(ctx, new(dns.Msg).SetQuestion(".", dns.TypeNS), conn)
+	return m != nil && m.Response
+}
