@@ -77,7 +77,7 @@ func TestKeysWithoutEffectAreNamed(t *testing.T) {
 	for text, want := range map[string]string{
 		Default("cluster.local")[Key]:                                         "health (line 3); ready (line 6); prometheus (line 12); loop (line 20)",
 		in("forward . 192.0.2.1 { prefer_udp }"):                              "",
-		in("forward . 192.0.2.1 { expire 1s\nmax_fails 1\nhealth_check 1s }"): "expire (line 4); max_fails (line 5); health_check (line 6)",
+		in("forward . 192.0.2.1 { expire 1s\nmax_fails 1\nhealth_check 1s }"): "expire (line 4); health_check (line 6)",
 		in("cache { prefetch 1\ndenial 9 }"):                                  "prefetch (line 4); the capacity of denial (line 5)",
 		in("hosts /etc/coredns/typo"):                                         `the missing or empty file "/etc/coredns/typo" (line 4)`,
 		in("}\nCorp FD00::/8 {"):                                              `the zone "Corp", which must be in lower case (line 5)`,

@@ -24,6 +24,7 @@ type Forward struct {
 	TLSServerName string
 	CAs           *x509.CertPool // nil means the host's
 	MaxConcurrent uint32         // 0 means no limit
+	MaxFails      uint32         // consecutive failed health checks that are tolerated; 0 disables the checks
 	Failover      []int          // response codes after which the next server is tried
 }
 
@@ -37,14 +38,17 @@ type Server struct {
 // ResolvConf stands for the servers in the node's resolv.conf.
 var ResolvConf = Server{}
 
-// maxServers is CoreDNS's limit.
-const maxServers = 15
+// These values are CoreDNS's.
+const (
+	maxServers      = 15
+	defaultMaxFails = 2
+)
 
 func (b *Block) parseForward(d *directive, p *parser) (err error) {
 	if err := d.wantArgs(2, 1+maxServers); err != nil {
 		return err
 	}
-	var f Forward
+	f := Forward{MaxFails: defaultMaxFails}
 	if f.From, err = parseZones(d.args[:1], nil); err != nil {
 		return err
 	}
@@ -115,10 +119,9 @@ func (f *Forward) parseOption(o *directive, p *parser) (err error) {
 		err = o.wantArgs(1, math.MaxInt)
 	case "prefer_udp":
 		f.PreferUDP, err = true, o.wantArgs(0, 0)
-	// The rest tune CoreDNS's connections, and change no response.
 	case "max_fails":
-		o.unused = o.name
-		_, err = number(o.text(), 0, math.MaxInt32)
+		f.MaxFails, err = number(o.text(), 0, math.MaxInt32)
+	// The rest tune CoreDNS's connections, and change no response.
 	case "expire", "health_check":
 		o.unused = o.name
 		_, err = duration(strings.TrimSuffix(o.text(), " no_rec"))

@@ -45,7 +45,7 @@ type forwarder struct {
 	inFlight atomic.Int64
 	sessions tls.ClientSessionCache
 	turn     atomic.Uint64 // for round_robin
-	suspects sync.Map      // the routes that are being checked; true after a failed check
+	suspects sync.Map      // the routes that are being checked; true for those that are down
 	replaced func() bool   // reports whether another Corefile has been loaded
 }
 
@@ -112,7 +112,7 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 		if err == nil && !slices.Contains(f.Failover, m.Rcode) {
 			return m, nil
 		}
-		if err != nil && len(routes) > 1 {
+		if err != nil && len(routes) > 1 && f.MaxFails > 0 {
 			f.suspect(ctx, r)
 		}
 		failures, rejected = append(failures, err), cmp.Or(m, rejected)

@@ -19,6 +19,7 @@ func TestAResolverThatRespondsOverUDPStaysFirst(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			first := &elsewhere{addr: netip.MustParseAddr("127.153.0.3")}
+			var checked atomic.Bool
 			serveHandler(t, first.addr.String(), func(w dns.ResponseWriter, q *dns.Msg) {
 				switch {
 				case w.RemoteAddr().Network() == "tcp":
@@ -26,6 +27,7 @@ func TestAResolverThatRespondsOverUDPStaysFirst(t *testing.T) {
 				case strings.HasPrefix(q.Question[0].Name, "bogus."):
 					_ = w.WriteMsg(new(dns.Msg).SetRcode(q, dns.RcodeServerFailure))
 				case strings.HasPrefix(q.Question[0].Name, "slow."):
+				case q.Question[0].Name == "." && !checked.Swap(true): // the first health check is lost
 				case strings.HasPrefix(q.Question[0].Name, "garbled."):
 					_, _ = w.Write([]byte{1, 2, 3})
 				default:
@@ -79,7 +81,7 @@ func TestAFailedResolverIsTriedLastUntilItRecovers(t *testing.T) {
 			setCorefile(t, client, fmt.Sprintf(". {\nforward . /etc/resolv.conf {\n%s\n}\n}", option))
 			server := serveCluster(t, client, func(*Config) {}, first.addr, serveElsewhere(t, "127.153.0.2").addr)
 			ask(t, udp, server, "A", "a.example.com")
-			eventually(t, "a second check", func() bool { return first.checks.Load() > 1 })
+			eventually(t, "the end of three checks", func() bool { return first.checks.Load() > 3 })
 			if a := ask(t, udp, server, "A", "b.example.com"); len(a.Answer) != 1 || first.queries.Load() != 1 {
 				t.Errorf("the failed resolver got %d queries, want 1; response: %v", first.queries.Load(), a)
 			}
@@ -87,6 +89,36 @@ func TestAFailedResolverIsTriedLastUntilItRecovers(t *testing.T) {
 			eventually(t, "the first resolver's return", func() bool {
 				return strings.Contains(ask(t, udp, server, "TXT", "who.example.com").String(), first.addr.String())
 			})
+		})
+	}
+}
+
+func TestAResolverStaysFirstWithinMaxFails(t *testing.T) {
+	for _, c := range []struct {
+		name, servers string
+		checked       bool
+	}{
+		{"a high limit", "127.153.0.3 127.153.0.2 {\npolicy sequential\nmax_fails 1000\n}", true},
+		{"disabled checks", "127.153.0.3 127.153.0.2 {\npolicy sequential\nmax_fails 0\n}", false},
+		{"a sole server", "127.153.0.3", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			client, first := testClient(t), serveFlaky(t)
+			serveElsewhere(t, "127.153.0.2")
+			setCorefile(t, client, ". {\nforward . "+c.servers+"\n}")
+			server, began := serveCluster(t, client, func(*Config) {}), time.Now()
+			for range 20 {
+				ask(t, udp, server, "A", "a.example.com")
+			}
+			eventually(t, "the end of three checks", func() bool { return !c.checked || first.checks.Load() > 3 })
+			before := first.queries.Load()
+			ask(t, udp, server, "A", "a.example.com")
+			if first.queries.Load() == before {
+				t.Error("the resolver was skipped")
+			}
+			if n := first.checks.Load(); n > 0 && !c.checked || time.Duration(n-1)*checkPeriod > time.Since(began) {
+				t.Errorf("%d checks in %s", n, time.Since(began))
+			}
 		})
 	}
 }

@@ -11,8 +11,11 @@ import (
 	"github.com/proa-project/proa/internal/kube/corefile"
 )
 
-// checkPeriod is the delay after a failed health check, and CoreDNS's default interval.
-const checkPeriod = 500 * time.Millisecond
+// These are CoreDNS's defaults.
+const (
+	checkPeriod  = 500 * time.Millisecond // delay after a failed health check
+	checkTimeout = time.Second            // for each of connecting and waiting for the response
+)
 
 // route is an upstream server over one protocol. Health is tracked per route, because a firewall may block only UDP or TCP.
 type route struct {
@@ -34,14 +37,19 @@ func (f *forwarder) suspect(ctx context.Context, r route) {
 	}
 	f.node.checks.Go(func() {
 		defer f.suspects.Delete(r)
-		contain.Do("dns", r.Addr.String(), func() { f.check(ctx, r) })
+		f.check(ctx, r)
 	})
 }
 
-// check marks a route as down until it works, it is no longer configured, or ctx is canceled.
+// check queries a route until it responds, it is no longer configured, or ctx is canceled.
 func (f *forwarder) check(ctx context.Context, r route) {
-	for !f.replaced() && slices.Contains(f.node.expand(f.Servers, time.Now()), r.Server) && !f.responds(ctx, r) {
-		f.suspects.Store(r, true)
+	for attempt := uint32(1); !f.replaced() && slices.Contains(f.node.expand(f.Servers, time.Now()), r.Server); attempt++ {
+		var healthy bool
+		contain.Do("dns", r.Addr.String(), func() { healthy = f.responds(ctx, r) })
+		if healthy {
+			return
+		}
+		f.suspects.Store(r, attempt > f.MaxFails)
 		select {
 		case <-time.After(checkPeriod):
 		case <-ctx.Done():
@@ -52,9 +60,10 @@ func (f *forwarder) check(ctx context.Context, r route) {
 
 // responds reports whether a query for the root zone gets any response. A server for internal zones may refuse it.
 func (f *forwarder) responds(ctx context.Context, r route) bool {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client := f.clientFor(r)
+	client.Timeout = checkTimeout
 	conn, err := client.DialContext(ctx, r.Addr.String())
 	if err != nil {
 		return false
