@@ -12,7 +12,7 @@ import (
 // one starts. It reports whether the main containers may start. Sidecars that have started are supervised from then on.
 func (d *decision) runInitContainers() bool {
 	sb := d.sandbox()
-	done := sb != nil && (d.mem.InitializedSandbox == sb.ID || d.mainInSandbox())
+	done := d.initialized()
 	all := d.withRole(Init, Sidecar)
 	for i, v := range all {
 		switch {
@@ -47,6 +47,12 @@ func (d *decision) runInitContainers() bool {
 	}
 	d.mem.InitializedSandbox = sb.ID
 	return true
+}
+
+// initialized reports whether the init containers are done in the current sandbox.
+func (d *decision) initialized() bool {
+	sb := d.sandbox()
+	return sb != nil && (d.mem.InitializedSandbox == sb.ID || d.mainInSandbox())
 }
 
 // initSucceeded reports whether the init container has exited with code 0 in the current sandbox.

@@ -2,6 +2,7 @@ package podlife
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,7 +16,7 @@ func (d *decision) restartAll() {
 	if d.mem.Stop != nil || !d.mem.Admitted {
 		return
 	}
-	if d.mem.RestartAll == nil && !d.restartAllRequested() {
+	if d.mem.RestartAll == nil && (d.firstStartPending() || !d.restartAllRequested()) {
 		return
 	}
 	d.cancel(RunHook)
@@ -64,15 +65,28 @@ func (d *decision) throttleRestartAll() bool {
 	return true
 }
 
-// restartAllRequested reports whether an exited container matches a RestartAllContainers rule and, if so, records the
-// restart in the pod's state. It ignores containers that the agent itself killed for a restart.
+// firstStartPending reports whether the pod is initialized and a main container still awaits its first attempt to start.
+// The kubelet makes all these attempts in one sync, and notices an exit only afterwards.
+func (d *decision) firstStartPending() bool {
+	return d.initialized() && slices.ContainsFunc(d.withRole(Main), func(v *containerState) bool {
+		return v.inst == nil && d.waitingOf(v) == nil
+	})
+}
+
+// triggersRestartAll reports whether the container has exited and matches a RestartAllContainers rule. It ignores a
+// container that the agent itself killed for a restart.
+func (v *containerState) triggersRestartAll() bool {
+	if !v.exited() || v.replaced() {
+		return false
+	}
+	rule, ok := pods.RestartRule(v.spec, v.inst.ExitCode)
+	return ok && rule.Action == v1.ContainerRestartRuleActionRestartAllContainers
+}
+
+// restartAllRequested reports whether a container triggers the action and, if so, records the restart in the pod's state.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
-		if !v.exited() || v.replaced() {
-			continue
-		}
-		rule, ok := pods.RestartRule(v.spec, v.inst.ExitCode)
-		if !ok || rule.Action != v1.ContainerRestartRuleActionRestartAllContainers {
+		if !v.triggersRestartAll() {
 			continue
 		}
 		d.mem.RestartAll = &RestartAll{Trigger: v.spec.Name, Code: v.inst.ExitCode, Since: d.in.Now}
