@@ -93,6 +93,19 @@ func TestRestoredManifestRestartsThePodAndUpdatesItsMirror(t *testing.T) {
 	})
 }
 
+func TestManifestRestoredAfterCleanupCountsAsARestart(t *testing.T) {
+	f, source := startWithStubbornStaticPod(t)
+	source <- nil
+	f.awaitStopping("web")
+	f.runtime.Exit(f.containers()[0].Id, 0)
+	f.eventually("the mirror pod is gone", func() bool { return f.get("web") == nil })
+	source <- []*v1.Pod{manifestVersion("v1")}
+	f.eventually("ready again", func() bool { return f.ready("web") })
+	if got := f.get("web").Status.ContainerStatuses[0].RestartCount; got != 1 {
+		t.Errorf("restart count %d, want 1", got)
+	}
+}
+
 func TestMirrorAnnotationDoesNotSelectAnotherPod(t *testing.T) {
 	f, _ := startWithStubbornStaticPod(t)
 	f.create(pod("regular", v1.Container{Name: "app"}))

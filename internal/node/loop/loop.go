@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/clock"
 
@@ -132,6 +133,7 @@ type Loop struct {
 	memories       map[types.UID]podlife.Memory // saved state of pods whose worker has not started yet
 	admitted       map[types.UID]podlife.Reservation
 	manifests      map[types.NamespacedName]*v1.Pod // the desired static pods; nil until their source was read
+	restartCounts  *cache.Expiring                  // the podlife.Memory of recently removed static pods, by staticID
 	resizes        map[types.UID]*resizeRequest     // resizes that are not completed yet
 }
 
@@ -145,7 +147,7 @@ func New(cfg Config, memories map[types.UID]podlife.Memory) (*Loop, error) {
 		cfg: cfg, began: cfg.Clock.Now(), explanations: newExplanations(cfg.Clock, cfg.Histories, cfg.StoredHistories), ctx: ctx, stop: stop,
 		watchers: watchers{current: map[*watcher]bool{}},
 		workers:  map[types.UID]*worker{}, memories: memories, admitted: map[types.UID]podlife.Reservation{},
-		resizes: map[types.UID]*resizeRequest{},
+		resizes: map[types.UID]*resizeRequest{}, restartCounts: cache.NewExpiringWithClock(cfg.Clock),
 	}
 	if cfg.MirrorPods != nil {
 		l.startMirrors()
@@ -274,13 +276,11 @@ func (l *Loop) removeWorker(w *worker) {
 			next.queue.put(func(u *updates) { u.pod = again })
 		}
 	}
-	if next := l.manifests[w.name]; next != nil && next.UID == w.uid {
-		l.memories[w.uid] = w.memory.RestartCounts()
-	}
-	l.startStaticPods()
 	if w.static {
+		l.restartCounts.Set(staticID{w.name, w.uid}, w.memory.RestartCounts(), restartCountTTL)
 		l.queueMirror(w.name, 0)
 	}
+	l.startStaticPods()
 }
 
 // Known reports whether the pod has a worker.

@@ -1,12 +1,24 @@
 package loop
 
 import (
+	"time"
+
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/node/podlife"
 )
+
+// restartCountTTL is how long a removed static pod's restart counts are kept, in case its manifest is restored. The kubelet
+// derives them from exited containers and their logs, which it garbage collects once a minute.
+const restartCountTTL = time.Minute
+
+// staticID identifies a static pod. The UID alone does not, because a manifest can set its own.
+type staticID struct {
+	name types.NamespacedName
+	uid  types.UID
+}
 
 // SetStatic replaces the set of static pods and stops the pods that were removed. A pod starts only
 // after its predecessor with the same namespace and name is gone, because the two usually share
@@ -45,6 +57,9 @@ func (l *Loop) startStaticPods() {
 	for name, pod := range l.manifests {
 		if l.workers[pod.UID] != nil || l.staticWorker(name) != nil {
 			continue
+		}
+		if counts, ok := l.restartCounts.Get(staticID{name, pod.UID}); ok {
+			l.memories[pod.UID] = counts.(podlife.Memory)
 		}
 		if w := l.ensureWorker(pod, true); w != nil {
 			w.queue.put(func(u *updates) { u.pod = pod })
