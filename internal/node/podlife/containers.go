@@ -15,17 +15,24 @@ import (
 func (d *decision) runMainContainers() {
 	var starting *containerState
 	for _, v := range d.withRole(Sidecar, Main) {
+		// Retried pulls do not block a first attempt: two that fail slowly could take turns forever.
+		retrying := starting != nil && starting.mem.Image.Error != nil
 		switch {
 		case v.role == Sidecar: // sidecars are started by runInitContainers
-		case starting == nil || v.alive():
+		case starting == nil || v.alive() || retrying && d.awaitsFirstAttempt(v):
 			d.reconcileContainer(v)
 		case v.inst == nil:
 			d.waitFor(v.spec.Name, "container "+starting.spec.Name+" to finish starting", time.Time{})
 		}
-		if starting == nil && d.isStarting(v) {
+		if (starting == nil || retrying) && d.isStarting(v) {
 			starting = v
 		}
 	}
+}
+
+// awaitsFirstAttempt reports whether the container has neither been created nor failed on the way there.
+func (d *decision) awaitsFirstAttempt(v *containerState) bool {
+	return v.inst == nil && d.waitingOf(v) == nil
 }
 
 // isStarting reports whether the container is between the start of its image pull and the return of its postStart hook.

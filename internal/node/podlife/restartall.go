@@ -16,7 +16,7 @@ func (d *decision) restartAll() {
 	if d.mem.Stop != nil || !d.mem.Admitted {
 		return
 	}
-	if d.mem.RestartAll == nil && (d.firstStartPending() || !d.restartAllRequested()) {
+	if d.mem.RestartAll == nil && !d.restartAllRequested() {
 		return
 	}
 	d.cancel(RunHook)
@@ -65,12 +65,19 @@ func (d *decision) throttleRestartAll() bool {
 	return true
 }
 
-// firstStartPending reports whether the pod is initialized and a main container still awaits its first attempt to start.
-// The kubelet makes all these attempts in one sync, and notices an exit only afterwards.
-func (d *decision) firstStartPending() bool {
-	return d.initialized() && slices.ContainsFunc(d.withRole(Main), func(v *containerState) bool {
-		return v.inst == nil && d.waitingOf(v) == nil
-	})
+// firstStartsTimeout limits deferRestartAll, because a postStart hook may be waiting for the container that has exited.
+const firstStartsTimeout = 30 * time.Second
+
+// deferRestartAll reports whether the restart must wait until each main container has had one attempt to start. The
+// kubelet makes all these attempts in one sync, and notices an exit only afterwards.
+func (d *decision) deferRestartAll(trigger *containerState) bool {
+	exit := trigger.inst.FinishedAt
+	expired := d.in.Now.Sub(exit).Abs() >= firstStartsTimeout // the clock may have been set back
+	if expired || !d.initialized() || !slices.ContainsFunc(d.withRole(Main), d.awaitsFirstAttempt) {
+		return false
+	}
+	d.waitFor(trigger.spec.Name, "the other containers to start before all of them restart", exit.Add(firstStartsTimeout))
+	return true
 }
 
 // triggersRestartAll reports whether the container has exited and matches a RestartAllContainers rule. It ignores a
@@ -86,7 +93,7 @@ func (v *containerState) triggersRestartAll() bool {
 // restartAllRequested reports whether a container triggers the action and, if so, records the restart in the pod's state.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
-		if !v.triggersRestartAll() {
+		if !v.triggersRestartAll() || d.deferRestartAll(v) {
 			continue
 		}
 		d.mem.RestartAll = &RestartAll{Trigger: v.spec.Name, Code: v.inst.ExitCode, Since: d.in.Now}

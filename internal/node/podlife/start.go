@@ -78,8 +78,7 @@ func (d *decision) startOrRestart(v *containerState) {
 		d.startContainer(v, "it has not run yet")
 	case v.inst.State == InstanceCreated:
 		d.startContainer(v, "its last start failed")
-	case v.triggersRestartAll():
-		d.waitFor(v.spec.Name, "the other containers to start before all of them restart", time.Time{})
+	case v.triggersRestartAll(): // see deferRestartAll
 	case d.sandbox() == nil:
 		d.waitFor(v.spec.Name, "the sandbox", time.Time{})
 	case !d.inCurrentSandbox(v):
