@@ -96,7 +96,7 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 		return nil, errTooMany
 	}
 	defer f.node.slots.Release(1)
-	// Detach from the first client's context, because other clients may be waiting for the same response.
+	// ctx is the Server's. Detach from it, so that a query in progress can finish during shutdown.
 	detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
 	defer cancel()
 	routes := f.routesFor(q)

@@ -14,7 +14,7 @@ import (
 // These are CoreDNS's defaults.
 const (
 	checkPeriod  = 500 * time.Millisecond // delay after a failed health check
-	checkTimeout = time.Second            // for each of connecting and waiting for the response
+	checkTimeout = time.Second            // applies separately to the dial and the query
 )
 
 // route is an upstream server over one protocol. Health is tracked per route, because a firewall may block only UDP or TCP.
@@ -30,7 +30,7 @@ func (f *forwarder) isDown(r route) bool {
 }
 
 // suspect starts checking a route, unless a check is running. A failed query alone does not make the route unhealthy,
-// because the name's own servers may be at fault.
+// because the name's authoritative servers may be at fault. The context must last as long as the Server.
 func (f *forwarder) suspect(ctx context.Context, r route) {
 	if _, checking := f.suspects.LoadOrStore(r, false); checking || ctx.Err() != nil {
 		return

@@ -30,7 +30,7 @@ func (d *decision) runMainContainers() {
 	}
 }
 
-// awaitsFirstAttempt reports whether the container has neither been created nor failed on the way there.
+// awaitsFirstAttempt reports whether the container has not been created, and has no pull or start error.
 func (d *decision) awaitsFirstAttempt(v *containerState) bool {
 	return v.inst == nil && d.waitingOf(v) == nil
 }
