@@ -15,11 +15,11 @@ import (
 func (d *decision) runMainContainers() {
 	var starting *containerState
 	for _, v := range d.withRole(Sidecar, Main) {
-		// Retried pulls do not block a first attempt: two that fail slowly could take turns forever.
+		// A retried pull blocks only other retried pulls, because two that fail slowly could take turns forever.
 		retrying := starting != nil && starting.mem.Image.Error != nil
 		switch {
 		case v.role == Sidecar: // sidecars are started by runInitContainers
-		case starting == nil || v.alive() || retrying && d.awaitsFirstAttempt(v):
+		case starting == nil || v.alive() || retrying && v.mem.Image.Error == nil:
 			d.reconcileContainer(v)
 		case v.inst == nil:
 			d.waitFor(v.spec.Name, "container "+starting.spec.Name+" to finish starting", time.Time{})
