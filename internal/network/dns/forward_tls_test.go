@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 	"golang.org/x/sync/semaphore"
@@ -15,12 +16,15 @@ import (
 )
 
 // serveTLS starts a resolver on 127.0.0.1 whose certificate is only for dns.test.
-func serveTLS(t *testing.T) (port, ca string) {
+func serveTLS(t *testing.T, handshakeDelay time.Duration) (port, ca string) {
 	chain, key, err := cert.GenerateSelfSignedCertKey("dns.test", nil, nil)
 	check(t, err)
 	pair, err := tls.X509KeyPair(chain, key)
 	check(t, err)
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}})
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		time.Sleep(handshakeDelay)
+		return &pair, nil
+	}})
 	check(t, err)
 	ended := make(chan error)
 	go func() { ended <- dns.ActivateAndServe(listener, nil, dns.HandlerFunc(new(elsewhere).serve)) }()
@@ -30,7 +34,7 @@ func serveTLS(t *testing.T) (port, ca string) {
 }
 
 func TestForwardingOverTLSVerifiesTheServer(t *testing.T) {
-	port, ca := serveTLS(t)
+	port, ca := serveTLS(t, 0)
 	for forward, want := range map[string]string{
 		":PORT { tls /etc/coredns/ca \n tls_servername dns.test }":   "192.0.2.1",
 		"%dns.test:PORT { tls /etc/coredns/ca \n force_tcp }":        "192.0.2.1",
@@ -45,5 +49,15 @@ func TestForwardingOverTLSVerifiesTheServer(t *testing.T) {
 		if got := fmt.Sprint(m, err); !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", forward, got, want)
 		}
+	}
+}
+
+func TestHealthCheckAllowsASlowHandshake(t *testing.T) {
+	port, ca := serveTLS(t, checkTimeout)
+	parsed, err := corefile.Parse(map[string]string{"ca": ca, corefile.Key: ". { forward . tls://127.0.0.1%dns.test:" + port + " { tls /etc/coredns/ca } }"})
+	check(t, err)
+	f := &forwarder{Forward: parsed[0].Forwards[0]}
+	if !f.responds(t.Context(), route{Server: f.Servers[0], network: "tcp-tls"}) {
+		t.Error("the health check failed")
 	}
 }

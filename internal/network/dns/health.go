@@ -14,7 +14,7 @@ import (
 // These are CoreDNS's defaults.
 const (
 	checkPeriod  = 500 * time.Millisecond // delay after a failed health check
-	checkTimeout = time.Second            // applies separately to the dial and the query
+	checkTimeout = time.Second            // for the query; the dial has the client's default of 2 s
 )
 
 // route is an upstream server over one protocol. Health is tracked per route, because a firewall may block only UDP or TCP.
@@ -63,7 +63,7 @@ func (f *forwarder) responds(ctx context.Context, r route) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client := f.clientFor(r)
-	client.Timeout = checkTimeout
+	client.ReadTimeout, client.WriteTimeout = checkTimeout, checkTimeout
 	conn, err := client.DialContext(ctx, r.Addr.String())
 	if err != nil {
 		return false
