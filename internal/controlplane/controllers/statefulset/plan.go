@@ -194,13 +194,21 @@ func (w *planner) ensureInOrder() bool {
 			return false
 		}
 		if !w.ensureRunning(p) {
-			if w.rolling() && w.returnsUpdated(i) {
+			if w.rolling() && w.returnsUpdated(i) && !w.successorTerminates(i) {
 				w.replaceIdle(p)
 			}
 			return false
 		}
 	}
 	return true
+}
+
+// successorTerminates reports whether a pod with a higher ordinal than the index's is terminating.
+func (w *planner) successorTerminates(index int) bool {
+	return slices.ContainsFunc(w.pods, func(p *v1.Pod) bool {
+		ordinal, ok := ordinalOf(w.set, p)
+		return ok && ordinal > startOrdinal(w.set)+index && p.DeletionTimestamp != nil
+	})
 }
 
 // ensureAll checks all existing replicas and creates missing replicas, up to the burst limit.

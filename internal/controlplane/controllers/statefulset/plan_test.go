@@ -224,6 +224,23 @@ func TestAnUpdateReplacesWhatNeverRan(t *testing.T) {
 	}
 }
 
+func TestAPodThatNeverRanIsReplacedAfterItsSuccessorHasTerminated(t *testing.T) {
+	c := newCluster(set(2))
+	c.settle()
+	c.set.Spec.Replicas = ptr(int32(1))
+	c.step()
+	c.pods[0].Status = v1.PodStatus{Phase: v1.PodPending}
+	c.update = version{"r2", &v1.PodTemplateSpec{}}
+
+	if c.step(); c.shown() != "s-0@r1? s-1@r1-" {
+		t.Fatalf("while the successor terminates: %s", c.shown())
+	}
+	c.move(c.pods[1])
+	if c.step(); c.shown() != "s-0@r1-" {
+		t.Errorf("after the successor is gone: %s", c.shown())
+	}
+}
+
 func TestOnDeleteWaitsForPodDeletion(t *testing.T) {
 	c := newCluster(set(2, func(s *appsv1.StatefulSet) {
 		s.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}
