@@ -92,7 +92,7 @@ func (h lostLogHook) OnWrite(entry *zapcore.CheckedEntry, _ []zapcore.Field) {
 
 // Halt marks the embedded member's state as outdated, and stops the member.
 func (s *Store) Halt(reason string) {
-	s.end(Outdate(s.dir, reason))
+	s.end(s.witness.outdate(reason))
 	if member := s.witness.member.Load(); member != nil && !s.stuck.Load() {
 		member.HardStop()
 	}

@@ -101,6 +101,16 @@ func (w *witness) close() {
 	w.closed = true
 }
 
+// outdate is Outdate for the member's directory. After close, it writes nothing: the directory may be another member's.
+func (w *witness) outdate(reason string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		return outdatedBy(reason)
+	}
+	return Outdate(w.dir, reason)
+}
+
 // run waits until the member is ready, and then periodically exchanges raft log indexes with its peers until ctx is
 // cancelled.
 func (w *witness) run(ctx context.Context) {

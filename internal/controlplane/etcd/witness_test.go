@@ -82,6 +82,15 @@ func TestARolledBackMemberIsFencedWhicheverStartsFirst(t *testing.T) {
 	t.Cleanup(func() { <-failed })
 }
 
+// A peer's request can still be in flight when the member has stopped and released its directory.
+func TestALateHaltLeavesTheDirectoryAlone(t *testing.T) {
+	t.Parallel()
+	stores, configs := startCluster(t, 2)
+	must(t, stores[1].Close())
+	stores[1].Halt(rolledBack)
+	must(t, CheckCurrent(configs[1].Dir))
+}
+
 // This test runs in a child process, because a stuck member cannot be stopped and panics once its directory is removed.
 // It is not parallel: between fork and exec, the child would hold other tests' listeners and directory locks.
 func TestARollbackThatOnlyRaftNoticesIsNoPanic(t *testing.T) {
