@@ -42,7 +42,7 @@ func (l *Loop) resize(w *worker) *podlife.Admission {
 		r.grows = grows(podlife.AllocatedPod(w.pod, w.memory), w.pod)
 	}
 	l.settleResizes(node)
-	return &r.verdict
+	return new(r.verdict) // a copy, because other workers settle this request too
 }
 
 // settleResizes grants the pending pod resizes that fit on the node, in the order defined by resizeOrder. A resize that
