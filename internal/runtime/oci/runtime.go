@@ -56,6 +56,9 @@ func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err := os.Setenv("GOMAXPROCS", "1"); err != nil {
 		return nil, err
 	}
+	if err := primeCgroups(); err != nil {
+		return nil, err
+	}
 	r := &Runtime{root: root, log: log, limits: l, x32: hasX32(), seccomp: newSeccompPrograms(), prepared: map[string]func() error{}, selfContained: map[string]bool{}}
 	if canLaunch() {
 		if r.launcher, err = launch.New(pause); err != nil {
