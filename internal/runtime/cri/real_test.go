@@ -133,10 +133,12 @@ func startKeeper(t testing.TB, run string) *realKeeper {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := k.Shutdown(ctx, true); err != nil && !errors.Is(err, keeper.ErrUnavailable) {
-			t.Errorf("shut the keeper down: %v", err)
-		}
-		k.Close()
+		keepertest.AwaitExit(t, run, func() {
+			if err := k.Shutdown(ctx, true); err != nil && !errors.Is(err, keeper.ErrUnavailable) {
+				t.Errorf("shut the keeper down: %v", err)
+			}
+			_ = k.Close()
+		})
 	})
 	return k
 }

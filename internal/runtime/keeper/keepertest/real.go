@@ -134,18 +134,12 @@ func (r *Real) Log(t testing.TB) string {
 func (r *Real) stop(t testing.TB) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	running := processesWith(t, r.RunDir)
-	if err := r.Client.Shutdown(ctx, true); err != nil {
-		t.Errorf("shut the keeper down: %v", err)
-	}
-	_ = r.Client.Close()
-	// Also wait for proa-keeper's parent process to exit. If proa-keeper was killed, the parent has inherited the
-	// containers and runs until they have all exited.
-	Eventually(t, "no process of the keeper left", func() bool { return len(processesWith(t, r.RunDir)) == 0 })
-	// An exiting process loses its command line before it releases its mounts, which can take seconds.
-	for _, dir := range running {
-		Eventually(t, "the keeper is reaped", func() bool { return unix.Access(dir, unix.F_OK) != nil })
-	}
+	AwaitExit(t, r.RunDir, func() {
+		if err := r.Client.Shutdown(ctx, true); err != nil {
+			t.Errorf("shut the keeper down: %v", err)
+		}
+		_ = r.Client.Close()
+	})
 	if t.Failed() {
 		if text, err := os.ReadFile(r.log.Name()); err == nil {
 			t.Logf("the keeper said:\n%s", text)
@@ -161,6 +155,20 @@ func (r *Real) stop(t testing.TB) {
 	}
 	if err := os.RemoveAll(r.RunDir); err != nil {
 		t.Error(err)
+	}
+}
+
+// AwaitExit calls stop, and waits until the processes of the keeper in runDir have been reaped.
+func AwaitExit(t testing.TB, runDir string, stop func()) {
+	t.Helper()
+	running := processesWith(t, runDir)
+	stop()
+	// Also wait for proa-keeper's parent process to exit. If proa-keeper was killed, the parent has inherited the
+	// containers and runs until they have all exited.
+	Eventually(t, "no process of the keeper left", func() bool { return len(processesWith(t, runDir)) == 0 })
+	// An exiting process loses its command line before it releases its mounts, which can take seconds.
+	for _, dir := range running {
+		Eventually(t, "the keeper is reaped", func() bool { return unix.Access(dir, unix.F_OK) != nil })
 	}
 }
 
