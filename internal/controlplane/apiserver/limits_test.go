@@ -2,6 +2,8 @@ package apiserver_test
 
 import (
 	"net/http"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,6 +59,11 @@ func TestLimits(t *testing.T) {
 				strings.Repeat(`{"a":`, n-1) + "{}" + strings.Repeat("}", n-1) + "}"
 		}, http.StatusBadRequest, "max depth"},
 	} {
+		if limit.path == deeps && detectsRaces() {
+			// Tracking managed fields is quadratic in the depth. Instrumented, it takes longer than any request may.
+			t.Logf("%s is not checked with the race detector", limit.what)
+			continue
+		}
 		post := func(name string, past int) error {
 			return client.Post().AbsPath(limit.path).Body([]byte(limit.object(name, past))).SetHeader("Content-Type", "application/json").Do(t.Context()).Error()
 		}
@@ -81,3 +88,8 @@ func TestLimits(t *testing.T) {
 // maxNesting is the maximum nesting depth below a field of an object. The server's own fields use the rest of the
 // 10,000 decodable levels.
 const maxNesting = 9995
+
+func detectsRaces() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
