@@ -11,8 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,6 +26,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/fspath"
+	sysrelay "github.com/proa-project/proa/internal/sys/relay"
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
@@ -75,7 +74,7 @@ func (c cluster) init(ctx context.Context) error {
 		return err
 	}
 	defer shared.Close()
-	go shareSocket(shared, c.layout.Control())
+	go sysrelay.ToUnix(shared, c.layout.Control())
 	if err := atomicfile.Write(preparedFile, []byte(os.Getenv(nft.SubstitutesEnv)), 0o600); err != nil {
 		return err
 	}
@@ -120,22 +119,6 @@ func (c cluster) removeUnusedState() {
 
 // sharedControl returns the path at which other containers reach a cluster's control socket, in order to copy it.
 func sharedControl(name string) string { return link.StateDir(name) + "/control.sock" }
-
-func shareSocket(l net.Listener, target string) {
-	for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-		server, err := net.Dial("unix", target)
-		if err != nil {
-			client.Close()
-			continue
-		}
-		for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
-			go func() {
-				defer ends[0].Close()
-				_, _ = io.Copy(ends[0], ends[1]) // HTTP detects a truncated message
-			}()
-		}
-	}
-}
 
 // borrowControl makes the control socket of another container's cluster appear where a host would have it.
 func borrowControl(name string) (release func(), err error) {

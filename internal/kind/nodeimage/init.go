@@ -23,8 +23,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
+	"github.com/proa-project/proa/internal/sys/relay"
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
+
+// containerdSocket is where scripts and pods look for the CRI.
+const containerdSocket = "/run/containerd/containerd.sock"
 
 // exitStopped is init's exit code after a shutdown. kind's restart policy is on-failure, so only a node that has not
 // exited with 0 returns when Docker or the host restarts.
@@ -54,7 +58,8 @@ func runInit(ctx context.Context, args []string, _ io.Reader, out, _ io.Writer) 
 		return err
 	}
 	defer listener.Close()
-	go relay(listener, s.CRI())
+	// Unlike a link, a relayed socket works in a pod that mounts it or its directory, and outlives the server.
+	go relay.ToUnix(listener, s.CRI())
 
 	pid1 := container.Init{Down: []string{unguarded, "down"}, Log: out}
 	err = pid1.Follow(ctx, &supervisor{service: s, console: out}, func() {

@@ -1,4 +1,4 @@
-// Package relay forwards TCP connections and UDP datagrams in user space, for cases that NAT rules cannot handle.
+// Package relay forwards connections and UDP datagrams in user space, for cases that NAT rules or links cannot handle.
 package relay
 
 import (

@@ -1,27 +1,29 @@
-package nodeimage
+package relay
 
 import (
+	"errors"
 	"io"
 	"net"
 	"sync"
+	"time"
 )
 
-// containerdSocket is where scripts and pods look for the CRI.
-const containerdSocket = "/run/containerd/containerd.sock"
-
-// relay forwards connections to the socket at target until the listener is closed. Unlike a link, its socket works in a
-// pod that mounts it or its directory, and outlives the server.
-func relay(listener net.Listener, target string) {
+// ToUnix forwards connections to the Unix socket at target, until the listener is closed.
+func ToUnix(listener net.Listener, target string) {
 	for {
 		client, err := listener.Accept()
-		if err != nil {
+		switch {
+		case errors.Is(err, net.ErrClosed):
 			return
+		case err != nil:
+			time.Sleep(acceptBackoff)
+		default:
+			go relayUnix(client, target)
 		}
-		go forward(client, target)
 	}
 }
 
-func forward(client net.Conn, target string) {
+func relayUnix(client net.Conn, target string) {
 	defer client.Close()
 	server, err := net.Dial("unix", target)
 	if err != nil {
