@@ -145,6 +145,7 @@ func (s service) startUnits(ctx context.Context, named []string, restart bool, e
 	if err := s.start(ctx, startPatience); !errors.Is(err, errStarting) || s.state().PID == 0 {
 		return err
 	}
+	fmt.Fprintln(errOut, "Warning:", errStarting)
 	return nil
 }
 
