@@ -275,9 +275,14 @@ func checkSameCluster(ctx context.Context, c Config) error {
 		c.Layout.Data, advice.Run("down --purge"))
 }
 
-// CheckRejoin returns an error if the data directory holds a server that cannot rejoin the cluster at c.Join.Server.
+// CheckRejoin returns an error if the data directory holds a node that cannot rejoin the cluster at c.Join.Server.
 func CheckRejoin(ctx context.Context, c Config) error {
-	if c.Join.Server == "" || c.Join.Token == "" || config.PeekCluster(c.Layout).EtcdPort == 0 {
+	saved := config.PeekCluster(c.Layout)
+	if _, serverKey := join.CutServerToken(c.Join.Token); serverKey != "" && saved.Server != "" && saved.Pods.IsValid() {
+		return advice.Errorf("the token is for a server, but %s holds an agent. To make it a server, drain its node, run %s, "+
+			"which deletes its volumes, and delete the node. Then join again", c.Layout.Data, advice.Run("down --purge"))
+	}
+	if c.Join.Server == "" || c.Join.Token == "" || saved.EtcdPort == 0 {
 		return nil
 	}
 	if err := checkSameCluster(ctx, c); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/proa-project/proa/internal/config/layout"
@@ -39,6 +40,28 @@ func TestAnInterruptedRecoveryYieldsToAQuorum(t *testing.T) {
 		fenced, pending := etcd.CheckCurrent(l.Etcd()) != nil, fspath.Exists(l.ForceNewCluster())
 		if errors.Is(err, etcd.ErrOutdated) != c.abandoned || fenced != c.abandoned || pending == c.abandoned {
 			t.Errorf("%s: %v; fenced: %t, recovery pending: %t", name, err, fenced, pending)
+		}
+	}
+}
+
+func TestAnAgentRejectsAServerToken(t *testing.T) {
+	const agent, token = `{"server": "https://192.0.2.1:6443", "pods": "10.42.1.0/24"}`, "abcdef.0123456789abcdef"
+	for name, c := range map[string]struct {
+		saved, token string
+		rejected     bool
+	}{
+		"server token":     {agent, token + ".key", true},
+		"agent token":      {agent, token, false},
+		"interrupted join": {`{"server": "https://192.0.2.1:6443"}`, token + ".key", false},
+	} {
+		request := Config{Layout: layout.Layout{Data: t.TempDir()}}
+		request.Join.Server, request.Join.Token = "https://192.0.2.1:6443", c.token
+		if err := os.WriteFile(request.Layout.Cluster(), []byte(c.saved), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := CheckRejoin(t.Context(), request)
+		if (err != nil) != c.rejected || c.rejected && !strings.Contains(err.Error(), "holds an agent") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
