@@ -85,13 +85,14 @@ func flagSections(flags *pflag.FlagSet) []section[*pflag.Flag] {
 			visible = append(visible, f)
 		}
 	})
-	const shortList = 10 // up to this many flags are listed without groups
-	var sections []section[*pflag.Flag]
-	if len(visible) > shortList {
-		sections, visible = divide(visible, flagGroups(), func(f *pflag.Flag) string { return f.Name })
+	// Up to this many settings are listed without groups. Other commands' flags can have the name of a setting.
+	const shortList = 10
+	sections, rest := divide(visible, flagGroups(), func(f *pflag.Flag) string { return f.Name })
+	if len(visible)-len(rest) <= shortList {
+		sections, rest = nil, visible
 	}
-	if len(visible) > 0 {
-		sections = slices.Insert(sections, 0, section[*pflag.Flag]{"Flags", visible})
+	if len(rest) > 0 {
+		sections = slices.Insert(sections, 0, section[*pflag.Flag]{"Flags", rest})
 	}
 	return sections
 }

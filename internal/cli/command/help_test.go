@@ -73,6 +73,12 @@ func TestHelpOfUpGroupsEveryFlag(t *testing.T) {
 	})
 }
 
+func TestAFlagWithTheNameOfASettingIsNotInItsGroup(t *testing.T) {
+	if help := helpOf(t, "why", "--help"); !strings.Contains(help, "--from") || strings.Contains(help, "Template flags") {
+		t.Error(help)
+	}
+}
+
 func TestHelpFlagOfUpShowsADozenFlagsAndLeadsToTheRest(t *testing.T) {
 	for _, line := range []string{"up --help", "start -h", "up --max-pods 5 --help"} {
 		local, rest, _ := strings.Cut(helpOf(t, strings.Fields(line)...), "Global flags:")
