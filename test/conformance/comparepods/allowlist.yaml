@@ -55,15 +55,11 @@
   proa: ^Lrwxrwxrwx 0:0 -> \.\.
 
 # Storage
-- reason: The sandbox's /etc/hostname and /etc/resolv.conf are kept in /run, not on the disk.
-  key: ": mount /etc/(hostname|resolv.conf)$"
-  upstream: &disk ^(ext4|xfs|btrfs) | \(rw.*\)
-  proa: ^tmpfs | \(rw.*\)
 - reason: An image volume with one layer is a bind mount, not an overlay.
   pod: ^image-volume$
   key: "^main: mount /v/(all|sub)$"
   upstream: "^overlay "
-  proa: *disk
+  proa: &disk ^(ext4|xfs|btrfs) | \(rw.*\)
 - reason: Secret, downward API and projected volumes are not sized by the pod's memory limit, so a small limit cannot make them fail. Containers cannot write to them.
   key: ": mount "
   upstream: ^tmpfs ro,relatime(,idmapped| shared)? \(rw,size=\d+k
