@@ -101,6 +101,8 @@ test-tools:
 
 # Test binaries are kept next to Go's build cache, unless PROA_LINK_CACHE is empty.
 export PROA_LINK_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/proa-test-binaries
+# Property tests repeat their inputs. RAPID_SEED=0 draws new ones.
+export RAPID_SEED ?= 1
 CACHE_LINKS := -toolexec "'$(CURDIR)/hack/link-cache.sh'"
 
 # -vet=off: the linter runs vet, which would take minutes to check all dependencies again.

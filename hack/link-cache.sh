@@ -15,8 +15,9 @@ done
 
 dir=$PROA_LINK_CACHE/$TOOLEXEC_IMPORTPATH
 entry=$dir/${id%%/*}
-cp "$entry" "$output" 2>/dev/null && exit
+place() { ln "$1" "$2" || cp "$1" "$2"; } # all binaries together have several GB
+place "$entry" "$output" 2>/dev/null && exit
 
 "$@"
 # A full disk or a concurrent run costs only the entry.
-{ rm -rf "$dir" && mkdir -p "$dir" && cp "$output" "$entry.$$" && mv "$entry.$$" "$entry"; } 2>/dev/null || rm -f "$entry.$$"
+{ rm -rf "$dir" && mkdir -p "$dir" && place "$output" "$entry.$$" && mv "$entry.$$" "$entry"; } 2>/dev/null || rm -f "$entry.$$"

@@ -2,15 +2,16 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/proa-project/proa/internal/network/netnstest"
@@ -117,9 +118,12 @@ func openPorts(t *testing.T, from string, host netip.Addr) (open []uint16) {
 	t.Helper()
 	err := netnstest.Inside(from, func() error {
 		for port := range uint16(math.MaxUint16) {
-			if c, err := net.DialTimeout("tcp", netip.AddrPortFrom(host, port+1).String(), time.Second); err == nil {
+			accepted, err := accepts(&unix.SockaddrInet4{Addr: host.As4(), Port: int(port + 1)})
+			if err != nil {
+				return err
+			}
+			if accepted {
 				open = append(open, port+1)
-				c.Close()
 			}
 		}
 		return nil
@@ -128,4 +132,18 @@ func openPorts(t *testing.T, from string, host netip.Addr) (open []uint16) {
 		t.Fatal(err)
 	}
 	return open
+}
+
+// accepts reports whether a TCP connection is established within a second. net.Dial takes several times the CPU time.
+func accepts(at unix.Sockaddr) (bool, error) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false, err
+	}
+	err = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_SNDTIMEO, &unix.Timeval{Sec: 1})
+	result := error(unix.EINTR)
+	for err == nil && errors.Is(result, unix.EINTR) {
+		result = unix.Connect(fd, at)
+	}
+	return result == nil, errors.Join(err, unix.Close(fd))
 }

@@ -32,6 +32,27 @@ type whyCorpus struct {
 	cases  []whyCase
 }
 
+func TestWhyFollowsADeploymentToItsCause(t *testing.T) {
+	t.Parallel()
+	s := begin(t)
+	s.apply(`apiVersion: apps/v1
+kind: Deployment
+metadata: {name: app, namespace: NAMESPACE}
+spec:
+  selector: {matchLabels: {app: a}}
+  template:
+    metadata: {labels: {app: a}}
+    spec:
+      serviceAccountName: runner
+      terminationGracePeriodSeconds: 0
+      containers: [{name: c, image: "busybox:1.28", command: [sleep, "1000"]}]`)
+	s.hasEvents("FailedCreate")
+	s.proa(s.cluster, "why deploy/app -n "+s.namespace, "has 0 of 1 replicas available", "serviceaccount/runner does not exist")
+
+	s.kubectl("create", "serviceaccount", "runner")
+	s.proa(s.cluster, "why --wait 1m -n "+s.namespace, "No problems found")
+}
+
 func TestWhyReportsCause(t *testing.T) {
 	t.Parallel()
 	w := &whyCorpus{session: alone(t)}
