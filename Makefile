@@ -107,7 +107,8 @@ CACHE_LINKS := -toolexec "'$(CURDIR)/hack/link-cache.sh'"
 
 # -vet=off: the linter runs vet, which would take minutes to check all dependencies again.
 # The compiler and the linker yield to running tests, and trade memory for time; -exec undoes both for the tests.
-GO_TEST = GOGC=400 nice -n 10 go test $(CACHE_LINKS) -exec 'env -u GOGC nice -n -10' -vet=off -count=1 -timeout 50m
+GO_TEST = GOGC=400 nice -n 10 go test $(CACHE_LINKS) -exec 'env -u GOGC nice -n -10' -vet=off -count=1 -timeout $(TEST_TIMEOUT)
+TEST_TIMEOUT ?= 50m
 E2E_PARALLEL ?= $(shell echo $$(($$(nproc) > 4 ? $$(nproc) : 4)))
 PACKAGES ?= $(shell PATH='$(PATH)' go list ./... | grep -v -e /test/torture -e '/test/e2e$$')
 
@@ -132,7 +133,7 @@ INSTRUMENTED = LDFLAGS='$(LDFLAGS)' VERSION=$(VERSION) hack/instrumented.sh
 race: ## run the package and e2e tests with the race detector, and fail on a report from any process
 cover: ## merge the coverage of the package and e2e tests into .cache/cover
 race cover: setup build test-tools
-	$(INSTRUMENTED) $@ make --no-print-directory --keep-going test-packages test-e2e SLOW_E2E=
+	$(INSTRUMENTED) $@ make --no-print-directory --keep-going test-packages test-e2e SLOW_E2E= TEST_TIMEOUT=2h
 
 # With a focus, the run leaves the manual's summary alone.
 race-conformance: setup build

@@ -116,12 +116,12 @@ func retireKeys(t *testing.T, c *cluster.Cluster) {
 }
 
 func TestRevocationAndKeyRotation(t *testing.T) {
+	t.Parallel()
 	s, first, agent := twoNodes(t)
 	second := onMachine(t)
 	if err := second.JoinAsServer(t.Context(), s.cluster, "other"); err != nil {
 		t.Fatal(err)
 	}
-	t.Parallel() // from here on, see TestThreeServers
 	pods := []string{"near", "far"}
 	s.apply(apiCaller(t, "near", first) + "---" + apiCaller(t, "far", "second"))
 	onBoth := func(c *rest.Config) []func() error {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,6 +50,11 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(dir)
+	// With etcd's default port taken, each cluster gets a random one. Otherwise a test could take the port of a server
+	// that another test has killed and will restart.
+	if taken, err := net.Listen("tcp", ":2380"); err == nil {
+		defer taken.Close()
+	}
 	if err := startRegistries(); err != nil {
 		return 1, err
 	}

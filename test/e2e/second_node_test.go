@@ -147,6 +147,7 @@ func TestSecondNode(t *testing.T) {
 
 // TestIPv6OnlyHosts runs IPv4 pods on hosts that are connected only by IPv6.
 func TestIPv6OnlyHosts(t *testing.T) {
+	t.Parallel()
 	s := alone(t)
 	first, second, third := s.node(), onMachineOf(t, cluster.NewMachineIPv6), onMachineOf(t, cluster.NewMachineIPv6)
 	if err := second.Join(t.Context(), s.cluster, "second"); err != nil {
@@ -155,7 +156,6 @@ func TestIPv6OnlyHosts(t *testing.T) {
 	if err := third.JoinAsServer(t.Context(), s.cluster, "third"); err != nil {
 		t.Fatal(err)
 	}
-	t.Parallel()
 	importBusybox(t, second)
 	importBusybox(t, third)
 	s.apply(busybox("web", httpd, on("second", "")) + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1) +

@@ -58,8 +58,8 @@ func faults(t *testing.T) []fault {
 // TestServersCutOffAndPaused partitions and pauses servers. The others keep serving, the controllers and scheduler run
 // on one server at a time, and the affected server rejoins afterwards. No acknowledged write is lost.
 func TestServersCutOffAndPaused(t *testing.T) {
+	t.Parallel()
 	f := newFaultyServers(t)
-	t.Parallel() // from here on, see TestThreeServers
 	within(t, time.Minute, "the kubernetes service has three addresses", func() bool { return kubernetesEndpoints(t, f.clients[2]) == 3 })
 	w := &writer{clients: slices.Clone(f.clients)}
 	ctx, stop := context.WithCancel(t.Context())

@@ -17,16 +17,13 @@ import (
 )
 
 // TestRepairsKeepOneCluster takes one cluster through an operator's mistakes and repairs, following the advice of each error.
+// Its first server does not have the default etcd port, which TestMain takes.
 func TestRepairsKeepOneCluster(t *testing.T) {
+	t.Parallel()
 	s := alone(t)
 	r := repairs{session: s, first: s.cluster, second: onMachine(t), third: onMachine(t), backup: filepath.Join(t.TempDir(), "backup.tar.zst")}
-	// The first server must not get the default etcd port. If this fails, another cluster has it already.
-	if taken, err := net.Listen("tcp", ":2380"); err == nil {
-		defer taken.Close()
-	}
 	r.failedJoinIsRolledBack()
 	r.join(r.third, "third")
-	t.Parallel() // from here on, see TestThreeServers
 	s.proa(r.first, "status", "(leader)", "1 may fail")
 	s.proaFails(r.second, "recover", "has a quorum", "Nothing was changed")
 	s.proa(r.first, "backup "+r.backup)

@@ -113,10 +113,8 @@ func kubectlByName(t *testing.T, all []*cluster.Cluster) {
 }
 
 func TestThreeServers(t *testing.T) {
-	all, clients := threeServers(t)
-	// The setup is serial because a cluster chooses its etcd peer port when the second server joins. In parallel, it
-	// could take the port of a server that another test has killed and will restart.
 	t.Parallel()
+	all, clients := threeServers(t)
 	status, err := all[0].Status(t.Context())
 	if err != nil || len(status.Servers) != 3 {
 		t.Fatalf("servers %v, %v", status.Servers, err)
@@ -242,6 +240,7 @@ func TestScaleServersUpAndDown(t *testing.T) {
 // TestRecoverFromQuorumLoss checks how the last of three servers behaves without a quorum, and that it can be
 // recovered as a single-server cluster.
 func TestRecoverFromQuorumLoss(t *testing.T) {
+	t.Parallel()
 	s, others := alone(t), []*cluster.Cluster{onMachine(t), onMachine(t)}
 	s.apply(busybox("stays", shell, ""))
 	before := s.ready("stays").Status.ContainerStatuses[0]
@@ -250,7 +249,6 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Parallel() // from here on, see TestThreeServers
 	for _, c := range others {
 		killProa(t, c)
 	}
