@@ -133,6 +133,7 @@ INSTRUMENTED = LDFLAGS='$(LDFLAGS)' VERSION=$(VERSION) hack/instrumented.sh
 race: ## run the package and e2e tests with the race detector, and fail on a report from any process
 cover: ## merge the coverage of the package and e2e tests into .cache/cover
 race cover: setup build test-tools
+	@hack/setup.sh runsc containerd
 	$(INSTRUMENTED) $@ make --no-print-directory --keep-going test-packages test-e2e SLOW_E2E= TEST_TIMEOUT=2h
 
 # With a focus, the run leaves the manual's summary alone.

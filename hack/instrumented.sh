@@ -33,6 +33,7 @@ esac
 
 rm -rf "$out/reports" && mkdir -p "$out"/{bin,reports}
 cp bin/quickstart.tar bin/gateway-api.yaml "$out/bin"
+ln -sfn "$PWD/bin/runsc" "$out/bin/runsc" # tests look for it next to proa
 GOFLAGS="$GOFLAGS $flags" hack/build.sh "$out/bin/proa" ./cmd/proa -ldflags "$LDFLAGS"
 # With coverage, the keeper would print a warning into each container that it starts, where GOCOVERDIR is not set.
 [ "$mode" = race ] && keeper_flags=$flags || keeper_flags=

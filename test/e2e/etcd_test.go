@@ -174,6 +174,10 @@ func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	importBusybox(t, second)
+	within(t, patience, "the first server has saved the second one's address", func() bool {
+		saved, err := os.ReadFile(filepath.Join(first.Data, "node", "servers.json"))
+		return err == nil && strings.Contains(string(saved), second.Machine.Own.String()+":")
+	})
 	killProa(t, first)
 	manifest := strings.ReplaceAll(busybox("after", shell, on("second", "")), "NAMESPACE", s.namespace)
 	if _, err := second.Apply(t.Context(), manifest); err != nil {
