@@ -63,10 +63,12 @@ func summarize(resource schema.GroupVersionResource, objects []metav1.PartialObj
 }
 
 // dueForDeletion returns the objects on which a background deletion can have an effect. That includes terminating ones
-// that wait for the garbage collector, or that nothing holds after their grace period.
+// that wait for the garbage collector, or that nothing holds any more. An object with a grace period is held even after
+// that has passed: only its node, or a deletion with a shorter one, removes it.
 func dueForDeletion(objects []metav1.PartialObjectMetadata, now time.Time) (due []metav1.PartialObjectMetadata) {
 	for _, o := range objects {
-		if o.DeletionTimestamp == nil || len(o.Finalizers) == 0 && now.After(o.DeletionTimestamp.Time) ||
+		graceful := o.DeletionGracePeriodSeconds != nil && *o.DeletionGracePeriodSeconds != 0
+		if o.DeletionTimestamp == nil || len(o.Finalizers) == 0 && !graceful && now.After(o.DeletionTimestamp.Time) ||
 			slices.Contains(o.Finalizers, metav1.FinalizerDeleteDependents) || slices.Contains(o.Finalizers, metav1.FinalizerOrphanDependents) {
 			due = append(due, o)
 		}

@@ -87,3 +87,22 @@ func TestPodsAreDeletedFirst(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestOnlyDeletionsWithAnEffectAreDue(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	past := &metav1.Time{Time: now.Add(-time.Minute)}
+	for name, c := range map[string]struct {
+		meta metav1.ObjectMeta
+		due  bool
+	}{
+		"not deleted":          {metav1.ObjectMeta{}, true},
+		"interrupted deletion": {metav1.ObjectMeta{DeletionTimestamp: past, DeletionGracePeriodSeconds: new(int64(0))}, true},
+		"waits for its node":   {metav1.ObjectMeta{DeletionTimestamp: past, DeletionGracePeriodSeconds: new(int64(30))}, false},
+		"finalizer":            {metav1.ObjectMeta{DeletionTimestamp: past, Finalizers: []string{"a/b"}}, false},
+		"foreground":           {metav1.ObjectMeta{DeletionTimestamp: past, Finalizers: []string{metav1.FinalizerDeleteDependents}}, true},
+	} {
+		if due := dueForDeletion([]metav1.PartialObjectMetadata{{ObjectMeta: c.meta}}, now); (len(due) == 1) != c.due {
+			t.Errorf("%s: %d are due", name, len(due))
+		}
+	}
+}
