@@ -9,12 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
@@ -175,8 +177,7 @@ func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 	}
 	importBusybox(t, second)
 	within(t, patience, "the first server has saved the second one's address", func() bool {
-		saved, err := os.ReadFile(filepath.Join(first.Data, "node", "servers.json"))
-		return err == nil && strings.Contains(string(saved), second.Machine.Own.String()+":")
+		return slices.Contains(join.Servers(filepath.Join(first.Data, "node")), fmt.Sprintf("%s:%d", second.Machine.Own, first.Port))
 	})
 	killProa(t, first)
 	manifest := strings.ReplaceAll(busybox("after", shell, on("second", "")), "NAMESPACE", s.namespace)
