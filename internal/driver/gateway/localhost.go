@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/driver/link"
 	"github.com/proa-project/proa/internal/sys/fspath"
+	sysrelay "github.com/proa-project/proa/internal/sys/relay"
 )
 
 // localhostSocket leads to the client's localhost. The caller sends a port, and gets it back once it is connected.
@@ -110,10 +111,10 @@ func (p proxyPorts) update(client *link.Conn, dataDir string) {
 
 // serve handles and closes connections until the listener is closed.
 func serve(l net.Listener, handle func(link.Socket)) {
-	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-		go func(conn net.Conn) {
+	for conn := range sysrelay.Connections(l) {
+		go func() {
 			defer conn.Close()
 			handle(conn.(link.Socket))
-		}(conn)
+		}()
 	}
 }

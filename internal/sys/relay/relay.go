@@ -14,9 +14,7 @@ import (
 
 const (
 	dialTimeout = 10 * time.Second
-	// acceptBackoff is the delay after an Accept error, such as running out of file descriptors.
-	acceptBackoff = 100 * time.Millisecond
-	maxDatagram   = 1 << 16
+	maxDatagram = 1 << 16
 )
 
 // Relay forwards TCP or UDP traffic to one target.
@@ -30,17 +28,11 @@ type Relay struct {
 // ServeTCP relays connections until the listener is closed. Canceling ctx closes the listener and all connections.
 func (r Relay) ServeTCP(ctx context.Context, listener net.Listener) {
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
-	for {
-		client, err := listener.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return
-		case err != nil:
-			time.Sleep(acceptBackoff)
-		case !r.admit():
-			reset(client.(*net.TCPConn))
-		default:
+	for client := range Connections(listener) {
+		if r.admit() {
 			go r.relayTCP(ctx, client.(*net.TCPConn))
+		} else {
+			reset(client.(*net.TCPConn))
 		}
 	}
 }

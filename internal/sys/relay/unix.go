@@ -1,25 +1,15 @@
 package relay
 
 import (
-	"errors"
 	"io"
 	"net"
 	"sync"
-	"time"
 )
 
 // ToUnix forwards connections to the Unix socket at target, until the listener is closed.
 func ToUnix(listener net.Listener, target string) {
-	for {
-		client, err := listener.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return
-		case err != nil:
-			time.Sleep(acceptBackoff)
-		default:
-			go relayUnix(client, target)
-		}
+	for client := range Connections(listener) {
+		go relayUnix(client, target)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/advice"
+	"github.com/proa-project/proa/internal/sys/relay"
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
@@ -108,18 +109,12 @@ func ServeHostSockets(ctx context.Context) error {
 			}
 		}
 	}()
-	return serveSockets(listener)
+	serveSockets(listener)
+	return nil
 }
 
-func serveSockets(listener net.Listener) error {
-	for {
-		conn, err := listener.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+func serveSockets(listener net.Listener) {
+	for conn := range relay.Connections(listener) {
 		sendSocket(conn.(*net.UnixConn))
 		conn.Close()
 	}

@@ -16,7 +16,7 @@ func TestBrokerCreatesOnlyInternetSockets(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	go func() { _ = serveSockets(listener) }()
+	go serveSockets(listener)
 
 	fd, err := requestSocket(path, unix.AF_INET, unix.SOCK_DGRAM)
 	if err != nil {
