@@ -79,6 +79,10 @@ func run(ctx context.Context, c config.Config, hooks config.Hooks, role func(con
 		return err
 	}
 	s.role = role(c, s.cluster)
+	// Not an error as in `proa join`, because a container or a service passes its token at every restart.
+	if s.role == RoleAgent && hasServerToken(c) {
+		s.log.Warn("The token is for a server, but this node is an agent and stays one. To make it a server, remove it and join again")
+	}
 	s.openObservers()
 	if s.proxy, err = host.SetUpProxy(c.NodeFiles(), c.Join.Server, s.cluster); err != nil {
 		return err

@@ -23,11 +23,10 @@ const (
 
 // roleOf returns the role of `proa server` and `proa agent`, from the flags and cluster.json.
 func roleOf(c config.Config, saved config.Cluster) Role {
-	_, serverKey := join.CutServerToken(c.Join.Token)
 	switch {
 	case c.APIOnly:
 		return RoleAPIOnly
-	case saved.Server != "" && serverKey != "" && !saved.Pods.IsValid():
+	case saved.Server != "" && hasServerToken(c) && !saved.Pods.IsValid():
 		return RoleJoinedServer
 	case saved.Server != "":
 		return RoleAgent
@@ -35,6 +34,11 @@ func roleOf(c config.Config, saved config.Cluster) Role {
 		return RoleJoinedServer
 	}
 	return RoleServer
+}
+
+func hasServerToken(c config.Config) bool {
+	_, serverKey := join.CutServerToken(c.Join.Token)
+	return serverKey != ""
 }
 
 func (r Role) hasControlPlane() bool { return r != RoleAgent && r != RoleRuntime }
