@@ -50,7 +50,8 @@ func (r Report) sections() []section {
 	}
 	var all []section
 	for _, p := range peers {
-		all = append(all, section{"Compared with " + p.name, p.method, []string{"proa", p.name, "ratio"}, p.measured(r.Results)})
+		title := strings.Replace(p.name, "kubernetes", "Kubernetes", 1)
+		all = append(all, section{"Compared with " + title, p.method, []string{"proa", title, "ratio"}, p.measured(r.Results)})
 	}
 	all = append(all, networkSection(network), general)
 	for _, name := range partNames() {
