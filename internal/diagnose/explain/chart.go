@@ -92,6 +92,7 @@ type chart struct {
 }
 
 func newChart(spans []control.Span, end time.Time, s Style) *chart {
+	spans = readyOnlyWhileRunning(spans)
 	c := &chart{style: s, end: end, cells: map[string][]symbol{}, label: 3}
 	var events []time.Time
 	for _, span := range spans {
@@ -117,6 +118,25 @@ func newChart(spans []control.Span, end time.Time, s Style) *chart {
 		c.drawEnd(span)
 	}
 	return c
+}
+
+// readyOnlyWhileRunning ends each ready span with its container's run, and drops one that begins after it. The node
+// records readiness as it publishes it, which is a moment after the container has exited. The spans must be sorted.
+func readyOnlyWhileRunning(spans []control.Span) (out []control.Span) {
+	exited := map[string]time.Time{} // by lane; zero while the container runs
+	for _, span := range spans {
+		switch exit := exited[span.Lane]; {
+		case span.Kind == "run":
+			exited[span.Lane] = span.To
+		case span.Kind != "ready" || exit.IsZero():
+		case span.From.After(exit):
+			continue
+		case span.To.IsZero() || span.To.After(exit):
+			span.To = exit
+		}
+		out = append(out, span)
+	}
+	return out
 }
 
 func boolInt(b bool) int {
