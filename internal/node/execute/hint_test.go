@@ -26,6 +26,11 @@ func TestPullHintMatchesErrorClass(t *testing.T) {
 		{pullAttempt{image: "r.example/a", secrets: []credential{{secret: "regcred", registry: "other.example"}}}, typed(pullerror.Denied, ""), "secret regcred is for other.example"},
 		{pullAttempt{image: "r.example/a", unreadable: []string{"regcred"}}, typed(pullerror.Denied, ""), "secret regcred cannot be read"},
 		{pullAttempt{image: "r.example/a", unreadable: []string{"a: run b"}}, typed(pullerror.Denied, ""), `secret "a: run b" cannot be read`},
+		{
+			pullAttempt{image: "localhost:5000/a"},
+			pullerror.Failure{Class: pullerror.Denied}.Status(codes.Unknown, "403 Forbidden denied: "+pullerror.ForeignClient),
+			"localhost:5000 is the registry of another cluster",
+		},
 		{withSecret, typed(pullerror.Denied, ""), "check the name, and that secret regcred has access"},
 		{withSecret, typed(pullerror.BadCredentials, "r.example"), "r.example rejected the credentials of secret regcred"},
 		{withSecret, typed(pullerror.BadCredentials, "mirror.example"), "mirror.example rejected the credentials in registries.yaml"},

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/proa-project/proa/internal/kube/pullerror"
 )
 
 // process holds the attributes of a process that are read from /proc.
@@ -21,7 +23,7 @@ type process struct {
 // they open connections on behalf of pods. self is the server's own process.
 func (p process) check(self process) error {
 	if p.binary == self.binary || slices.Contains([]string{"proa", "kubelet"}, p.binary) {
-		return errors.New("access denied for connections made by proa or a kubelet, such as port forwards, probes and image pulls by other clusters")
+		return errors.New(pullerror.ForeignClient)
 	}
 	// Exempt the server's own cgroups, because the server itself may run in a pod.
 	own := strings.Split(self.cgroups, "\n")
