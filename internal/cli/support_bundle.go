@@ -12,10 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
+	"github.com/proa-project/proa/internal/cluster/access/userconfig"
+	"github.com/proa-project/proa/internal/cluster/isolation/rootless"
 	"github.com/proa-project/proa/internal/cluster/placement"
 	"github.com/proa-project/proa/internal/cluster/server/binaries"
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/cluster/state/host"
+	"github.com/proa-project/proa/internal/cluster/state/kubeconfig"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/diagnose/bundle"
@@ -56,7 +59,11 @@ func (h onHost) supportBundle(cmd *cobra.Command, args []string) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file: specify a file name", path)
 	}
-	if err := atomicfile.Write(path, archive.Bytes(), 0o600); err != nil {
+	owner := kubeconfig.Self()
+	if user, ok := userconfig.CallingUser(); ok && !rootless.Inside() {
+		owner = user.Owner // who is asked to read it
+	}
+	if err := atomicfile.Replace(path, archive.Bytes(), 0o600, owner.UID, owner.GID); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is written (%s); read it before you share it: "+
