@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/cluster/access/userconfig"
 	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -71,7 +72,10 @@ func openAccess(ctx context.Context, findCluster clusterFinder, kubeconfig strin
 	}
 	access, err := connect.Local(ctx, l)
 	if errors.Is(err, control.ErrNotRoot) {
-		return connect.AsCaller(userconfig.CallersFiles(), l)
+		access, err = connect.AsCaller(userconfig.CallersFiles(), l)
+	}
+	if errors.Is(err, control.ErrNotRunning) {
+		return nil, advice.Errorf("%w: start it with %s", err, advice.Run("up"))
 	}
 	return access, err
 }

@@ -65,7 +65,10 @@ func (r request) start(ctx context.Context, cmd *cobra.Command) error {
 	}
 	err = up(ctx, cmd.OutOrStdout(), progress, c, serverArguments("server", c))
 	if errors.Is(err, errNoRegistry) && ctx.Err() == nil {
-		err = errors.Join(err, lifecycle.Revert(ctx, progress, c.Layout, "registry", before))
+		if failure := lifecycle.Revert(ctx, progress, c.Layout, "registry", before); failure != nil {
+			return errors.Join(err, failure)
+		}
+		return fmt.Errorf("%w\nThe cluster is running with its previous registry setting", err)
 	}
 	if err != nil {
 		return err

@@ -49,5 +49,5 @@ func listen(c Config) (listeners loopback.Listeners, port int, err error) {
 			return listeners, port, err
 		}
 	}
-	return nil, 0, fmt.Errorf("port %d is in use: stop the process that uses it, or choose another port with --registry=PORT", first)
+	return nil, 0, fmt.Errorf("port %d is in use: stop the process or cluster that uses it, or choose another with --registry=PORT", first)
 }
