@@ -61,9 +61,10 @@ func checkRequest(ctx context.Context, c config.Config) error {
 		return err
 	case status.APIServer == "": // the server is still starting
 	case c.Join.Server != "" && status.Kubeconfig != "":
-		return advice.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
+		return advice.Errorf("a server already runs in %s, and %s shows its cluster. "+
+			"To join it to that cluster again: %s, then the same command again (pods keep running). "+
 			"For another cluster, name another directory with --data-dir, or run %s first",
-			c.Layout.Data, stopCommand(c.Layout), advice.Run("down --purge"))
+			c.Layout.Data, advice.See("status"), stopCommand(c.Layout), advice.Run("down --purge"))
 	case c.Join.Server != "" && status.APIServer != c.Join.Server:
 		return advice.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods keep running). "+
 			"For another cluster, choose another directory with --data-dir, or run %s first",

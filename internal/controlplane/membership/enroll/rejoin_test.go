@@ -44,15 +44,15 @@ func TestAnInterruptedRecoveryYieldsToAQuorum(t *testing.T) {
 	}
 }
 
-func TestAnAgentRejectsAServerToken(t *testing.T) {
+func TestJoinRejectsANodeWithAnotherRole(t *testing.T) {
 	const agent, token = `{"server": "https://192.0.2.1:6443", "pods": "10.42.1.0/24"}`, "abcdef.0123456789abcdef"
 	for name, c := range map[string]struct {
-		saved, token string
-		rejected     bool
+		saved, token, want string
 	}{
-		"server token":     {agent, token + ".key", true},
-		"agent token":      {agent, token, false},
-		"interrupted join": {`{"server": "https://192.0.2.1:6443"}`, token + ".key", false},
+		"server token":         {agent, token + ".key", "holds an agent"},
+		"agent token":          {agent, token, ""},
+		"interrupted join":     {`{"server": "https://192.0.2.1:6443"}`, token + ".key", ""},
+		"a cluster of its own": {`{"pods": "10.42.0.0/24"}`, token, "holds a cluster of its own"},
 	} {
 		request := Config{Layout: layout.Layout{Data: t.TempDir()}}
 		request.Join.Server, request.Join.Token = "https://192.0.2.1:6443", c.token
@@ -60,7 +60,7 @@ func TestAnAgentRejectsAServerToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := CheckRejoin(t.Context(), request)
-		if (err != nil) != c.rejected || c.rejected && !strings.Contains(err.Error(), "holds an agent") {
+		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 
@@ -19,9 +20,15 @@ import (
 // the network, and may be behind NAT.
 const ServerName = "kubernetes"
 
+// hashFormat matches the results of pki.CertHash.
+var hashFormat = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+
 // fetchCA connects to the server and returns the CA certificate in its TLS chain that matches caHash. It fails unless
 // the server's certificate verifies against that CA.
 func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certificate, error) {
+	if !hashFormat.MatchString(caHash) {
+		return nil, errors.New("--ca-hash must be sha256: and 64 lower-case hexadecimal digits: copy all of it from `proa token create`")
+	}
 	dialer := tls.Dialer{Config: &tls.Config{
 		InsecureSkipVerify: true, // the chain is verified below, against caHash
 		ServerName:         ServerName, MinVersion: tls.VersionTLS12,

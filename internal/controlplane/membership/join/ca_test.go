@@ -69,6 +69,16 @@ func TestFetchCAVerifiesTheHash(t *testing.T) {
 	}
 }
 
+func TestFetchCANamesAMalformedHash(t *testing.T) {
+	ca := newTestCA(t)
+	hash, at := pki.CertHash(ca.Certificate()), server(t, ca, []string{ServerName}, ca)
+	for _, wrong := range []string{hash[:len(hash)-2], hash + "\r", strings.ToUpper(hash), strings.TrimPrefix(hash, "sha256:")} {
+		if _, err := fetchCA(t.Context(), at, wrong); err == nil || !strings.Contains(err.Error(), "64 lower-case hexadecimal digits") {
+			t.Errorf("%q: %v", wrong, err)
+		}
+	}
+}
+
 func TestServersAreURLs(t *testing.T) {
 	for _, wrong := range []string{"", "192.0.2.1:6443", "http://192.0.2.1:6443", "https://", "https://%"} {
 		if _, err := parseServer(wrong); err == nil {
