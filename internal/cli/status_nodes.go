@@ -47,7 +47,7 @@ func printStatusTable(w io.Writer, all []control.Status) error {
 	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(t, "NODE\tSTATE\tROLE\tVERSION\tPROBLEM")
 	for _, s := range all {
-		role := ""
+		role := "agent"
 		if s.Kubeconfig != "" {
 			role = "server"
 		}

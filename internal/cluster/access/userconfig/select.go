@@ -47,7 +47,7 @@ func explainMissingKubeconfig(l layout.Layout) error {
 	case saved.Server != "" && !saved.Pods.IsValid():
 		return fmt.Errorf("the node in %s has not finished joining %s: run this command on a server", l.Data, saved.Server)
 	case saved.Server != "":
-		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
+		return fmt.Errorf("%s is the data directory of an agent: run this command on a server", l.Data)
 	}
 	return fmt.Errorf("the cluster in %s has no kubeconfig until it starts; start it with: %s", l.Data, datadir.Reader(l.Data).Line(advice.Run("up")))
 }

@@ -10,7 +10,7 @@ import (
 
 func TestAMissingKubeconfigIsExplained(t *testing.T) {
 	for saved, want := range map[string]string{
-		`{"node": "a", "server": "https://192.0.2.1:6443", "pods": "10.42.1.0/24"}`: "worker node",
+		`{"node": "a", "server": "https://192.0.2.1:6443", "pods": "10.42.1.0/24"}`: "of an agent",
 		`{"node": "a", "server": "https://192.0.2.1:6443"}`:                         "has not finished joining",
 		`{"node": "a"}`: "start it with",
 		`{`:             "cluster.json can't be read",
