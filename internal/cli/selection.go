@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/access/inventory"
 	"github.com/proa-project/proa/internal/cluster/access/userconfig"
 	"github.com/proa-project/proa/internal/cluster/state/datadir"
+	"github.com/proa-project/proa/internal/cluster/state/kubeconfig"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/failure"
@@ -170,7 +171,12 @@ func (s *selection) implicit() (string, error) {
 	if name := userconfig.DroppedBySudo(datadir.NameEnv); name != "" && name != datadir.DefaultName {
 		return "", fmt.Errorf("sudo did not pass on %s=%s: add --cluster %[2]s, or run `sudo --preserve-env=%[1]s`", datadir.NameEnv, name)
 	}
-	dir, notice, err := inventory.Select(inventory.List(userconfig.CallersFiles()), command.IntentOf(s.cmd))
+	files, intent := userconfig.CallersFiles(), command.IntentOf(s.cmd)
+	clusters := inventory.List(files)
+	dir, notice, err := inventory.Select(clusters, intent)
+	if err == nil && intent == inventory.StoreImages {
+		notice = cmp.Or(inventory.StaleContextNotice(clusters, kubeconfig.Entries(files)), notice)
+	}
 	if command.OwnNameFlag(s.cmd) != nil {
 		notice = strings.ReplaceAll(notice, "--"+nameFlag, "--"+clusterFlag)
 		if err != nil {

@@ -53,6 +53,19 @@ func TestSelect(t *testing.T) {
 	}
 }
 
+func TestStaleContextNotice(t *testing.T) {
+	clusters := []Cluster{{Name: "default", DataDir: "/default"}}
+	for _, tc := range []struct {
+		dataDir         string
+		current, notice bool
+	}{{"/gone", true, true}, {"/gone", false, false}, {"/default", true, false}, {"", true, false}} {
+		got := StaleContextNotice(clusters, []kubeconfig.Entry{{Access: kubeconfig.Access{DataDir: tc.dataDir}, Current: tc.current}})
+		if (got != "") != tc.notice || tc.notice && !strings.Contains(got, tc.dataDir) {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
 func TestListDescribesClustersAndTheirContexts(t *testing.T) {
 	home, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {

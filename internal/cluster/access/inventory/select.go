@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/proa-project/proa/internal/cluster/state/kubeconfig"
 	"github.com/proa-project/proa/internal/config/settings"
 )
 
@@ -52,6 +53,16 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is not a cluster on this host (is $KUBECONFIG exported?): add %s, or --cluster default", flags(running))
 	}
 	return "", "Using the default cluster; for another one, add " + flags(others), nil
+}
+
+// StaleContextNotice returns a notice if the current context is that of a cluster that is gone, such as the ephemeral one
+// of an earlier CI step. Otherwise it returns "".
+func StaleContextNotice(clusters []Cluster, contexts []kubeconfig.Entry) string {
+	i := slices.IndexFunc(contexts, func(e kubeconfig.Entry) bool { return e.Current && e.DataDir != "" })
+	if i < 0 || slices.ContainsFunc(clusters, func(c Cluster) bool { return c.Current || c.DataDir == contexts[i].DataDir }) {
+		return ""
+	}
+	return fmt.Sprintf("Using the default cluster: kubectl's current context is for %s, which holds no cluster here", contexts[i].DataDir)
 }
 
 // flags lists the flags that select the first few clusters.
