@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -25,8 +26,12 @@ func (h onHost) doctor(cmd *cobra.Command, _ []string) error {
 	}
 	c := doctor.ConfigFor(cmd.Context(), l)
 	c.APIPort, c.Binaries = h.APIPort, binaries.Check
-	if failed := doctor.Print(cmd.OutOrStdout(), doctor.Checks(c)); failed > 0 {
-		return process.ErrReported
+	if failed := doctor.Print(cmd.OutOrStdout(), doctor.Checks(c)); failed == 0 {
+		return nil
 	}
-	return nil
+	if os.Geteuid() != 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "\nThe cluster in %s is root's. For your own clusters, rootless mode needs:\n", l.Data)
+		doctor.Print(cmd.OutOrStdout(), doctor.RootlessChecks(0))
+	}
+	return process.ErrReported
 }

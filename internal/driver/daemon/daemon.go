@@ -127,7 +127,8 @@ func checkInfo(text string) error {
 	case info.OSType == "windows":
 		return errors.New("the daemon runs Windows containers: switch Docker Desktop to Linux containers")
 	case info.Host.Security.Rootless || slices.Contains(info.SecurityOptions, "name=rootless"):
-		return errors.New("a rootless daemon cannot run a cluster: run `podman machine set --rootful`, select a daemon that runs as root, or on Linux use `proa up --driver host`, which needs no root")
+		return errors.New("a rootless daemon cannot run a cluster: run `podman machine set --rootful`, " +
+			"or select a daemon that runs as root. On Linux, use `proa up --driver host` instead, with sudo or in rootless mode")
 	}
 	if memory := max(info.MemTotal, info.Host.MemTotal); 0 < memory && memory < minMemory {
 		return fmt.Errorf("the daemon's host has %d MiB of memory, but a cluster needs 1 GiB: raise it in Docker Desktop's settings or .wslconfig, or with `colima start --memory` or `podman machine set --memory`", memory>>20)
