@@ -63,7 +63,7 @@ func (h onHost) supportBundle(cmd *cobra.Command, args []string) error {
 	if user, ok := userconfig.CallingUser(); ok && !rootless.Inside() {
 		owner = user.Owner // who is asked to read it
 	}
-	if err := atomicfile.Replace(path, archive.Bytes(), 0o600, owner.UID, owner.GID); err != nil {
+	if err := atomicfile.WriteFor(path, archive.Bytes(), 0o600, owner.UID, owner.GID); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is written (%s); read it before you share it: "+

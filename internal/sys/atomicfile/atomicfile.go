@@ -16,6 +16,14 @@ func Write(path string, data []byte, mode os.FileMode) error {
 	return write(path, data, mode, func(*os.File) error { return nil })
 }
 
+// WriteFor is like Write, and gives the file to a user if the filesystem allows that.
+func WriteFor(path string, data []byte, mode os.FileMode, uid, gid int) error {
+	return write(path, data, mode, func(f *os.File) error {
+		_ = f.Chown(uid, gid) // fails on FAT, and on NFS with root_squash
+		return nil
+	})
+}
+
 // write implements Write, and calls the prepare function on the temporary file before renaming it.
 func write(path string, data []byte, mode os.FileMode, prepare func(*os.File) error) error {
 	dir := filepath.Dir(path)
