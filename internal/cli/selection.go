@@ -172,10 +172,9 @@ func (s *selection) implicit() (string, error) {
 		return "", fmt.Errorf("sudo did not pass on %s=%s: add --cluster %[2]s, or run `sudo --preserve-env=%[1]s`", datadir.NameEnv, name)
 	}
 	files, intent := userconfig.CallersFiles(), command.IntentOf(s.cmd)
-	clusters := inventory.List(files)
-	dir, notice, err := inventory.Select(clusters, intent)
+	dir, notice, err := inventory.Select(inventory.List(files), intent)
 	if err == nil && intent == inventory.StoreImages {
-		notice = cmp.Or(inventory.StaleContextNotice(clusters, kubeconfig.Entries(files)), notice)
+		notice = cmp.Or(inventory.StaleContextNotice(kubeconfig.Entries(files)), notice)
 	}
 	if command.OwnNameFlag(s.cmd) != nil {
 		notice = strings.ReplaceAll(notice, "--"+nameFlag, "--"+clusterFlag)

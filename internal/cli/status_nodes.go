@@ -47,9 +47,11 @@ func printStatusTable(w io.Writer, all []control.Status) error {
 	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(t, "NODE\tSTATE\tROLE\tVERSION\tPROBLEM")
 	for _, s := range all {
-		role := "agent"
+		role := "" // unknown if the node has not responded
 		if s.Kubeconfig != "" {
 			role = "server"
+		} else if s.APIServer != "" {
+			role = "agent"
 		}
 		printRow(t, printable.Inert(s.Node), stateOf(s), role, printable.Inert(s.Version), printable.Inert(s.Problem))
 	}

@@ -60,3 +60,17 @@ func TestStatusSuggestsSudoForASystemCluster(t *testing.T) {
 		t.Errorf("got %q, %v", out.String(), err)
 	}
 }
+
+func TestStatusTableNamesOnlyKnownRoles(t *testing.T) {
+	var out strings.Builder
+	all := []control.Status{
+		{Node: "a", Running: true, APIServer: "https://a", Kubeconfig: "/k"}, {Node: "b", Running: true, APIServer: "https://a"}, {Node: "c"},
+	}
+	if err := printStatusTable(&out, all); err != nil {
+		t.Fatal(err)
+	}
+	rows := strings.Split(out.String(), "\n")[1:]
+	if !strings.Contains(rows[0], "server") || !strings.Contains(rows[1], "agent") || len(strings.Fields(rows[2])) != 2 {
+		t.Error(out.String())
+	}
+}

@@ -65,10 +65,10 @@ func (r request) start(ctx context.Context, cmd *cobra.Command) error {
 	}
 	err = up(ctx, cmd.OutOrStdout(), progress, c, serverArguments("server", c))
 	if errors.Is(err, errNoRegistry) && ctx.Err() == nil {
-		if failure := lifecycle.Revert(ctx, progress, c.Layout, "registry", before); failure != nil {
+		if failure := lifecycle.Revert(ctx, progress, c.Layout, "registry", before); failure != nil || c.Ephemeral {
 			return errors.Join(err, failure)
 		}
-		return fmt.Errorf("%w\nThe cluster is running with its previous registry setting", err)
+		return fmt.Errorf("%w\nThe cluster itself is running", err)
 	}
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ registries:
 	writeUnstartable(t, unstartable)
 	s.contains(proa(false, "up --max-pods=19 --pod-mtu=1400 --reset=registries --config="+unstartable), "is running with its previous settings")
 	_, takenPort, _ := strings.Cut(registry.Host, ":")
-	s.contains(proa(false, "up --registry="+takenPort), "the registry is not available", "its previous registry setting")
+	s.contains(proa(false, "up --registry="+takenPort), "the registry is not available", "The cluster itself is running")
 	if after := proa(true, "settings"); after != before {
 		t.Errorf("a failed start changed the settings from\n%s\nto\n%s", before, after)
 	}

@@ -38,7 +38,8 @@ const (
 )
 
 // ForeignClient is the message with which the built-in registry denies a pull by another cluster.
-const ForeignClient = "access denied for connections made by proa or a kubelet, such as port forwards, probes and image pulls by other clusters"
+const ForeignClient = "access denied for connections made by proa or a kubelet, " +
+	"such as port forwards, probes and image pulls by other clusters"
 
 // Failure describes a failed pull. It holds no secrets.
 type Failure struct {

@@ -54,12 +54,12 @@ func TestSelect(t *testing.T) {
 }
 
 func TestStaleContextNotice(t *testing.T) {
-	clusters := []Cluster{{Name: "default", DataDir: "/default"}}
+	gone := filepath.Join(t.TempDir(), "gone")
 	for _, tc := range []struct {
 		dataDir         string
 		current, notice bool
-	}{{"/gone", true, true}, {"/gone", false, false}, {"/default", true, false}, {"", true, false}} {
-		got := StaleContextNotice(clusters, []kubeconfig.Entry{{Access: kubeconfig.Access{DataDir: tc.dataDir}, Current: tc.current}})
+	}{{gone, true, true}, {gone, false, false}, {t.TempDir(), true, false}, {"proa-dev:/data", true, false}, {"", true, false}} {
+		got := StaleContextNotice([]kubeconfig.Entry{{Access: kubeconfig.Access{DataDir: tc.dataDir}, Current: tc.current}})
 		if (got != "") != tc.notice || tc.notice && !strings.Contains(got, tc.dataDir) {
 			t.Errorf("%+v: got %q", tc, got)
 		}

@@ -1,7 +1,11 @@
 package inventory
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -57,12 +61,16 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 
 // StaleContextNotice returns a notice if the current context is that of a cluster that is gone, such as the ephemeral one
 // of an earlier CI step. Otherwise it returns "".
-func StaleContextNotice(clusters []Cluster, contexts []kubeconfig.Entry) string {
-	i := slices.IndexFunc(contexts, func(e kubeconfig.Entry) bool { return e.Current && e.DataDir != "" })
-	if i < 0 || slices.ContainsFunc(clusters, func(c Cluster) bool { return c.Current || c.DataDir == contexts[i].DataDir }) {
-		return ""
+func StaleContextNotice(contexts []kubeconfig.Entry) string {
+	for _, c := range contexts {
+		if !c.Current || !filepath.IsAbs(c.DataDir) { // the directory of a cluster in a container is CONTAINER:PATH
+			continue
+		}
+		if _, err := os.Stat(c.DataDir); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Sprintf("Using the default cluster: kubectl's current context is for %s, which does not exist here", c.DataDir)
+		}
 	}
-	return fmt.Sprintf("Using the default cluster: kubectl's current context is for %s, which holds no cluster here", contexts[i].DataDir)
+	return ""
 }
 
 // flags lists the flags that select the first few clusters.

@@ -283,7 +283,7 @@ func CheckRejoin(ctx context.Context, c Config) error {
 			"which deletes its volumes, and delete the node. Then join again", c.Layout.Data, advice.Run("down --purge"))
 	}
 	if c.Join.Server != "" && saved.Pods.IsValid() && saved.Server == "" && saved.Joined == "" && saved.EtcdPort == 0 {
-		return advice.Errorf("%s holds a cluster of its own: delete it with %s before you join another, or choose another --data-dir",
+		return advice.Errorf("%s already holds a cluster of its own: delete it with %s before you join another, or choose another --data-dir",
 			c.Layout.Data, advice.Run("down --purge"))
 	}
 	if c.Join.Server == "" || c.Join.Token == "" || saved.EtcdPort == 0 {
