@@ -192,6 +192,19 @@ func TestReplacementFindsOnlyUsersFiles(t *testing.T) {
 	}
 }
 
+func TestProasOwnCNIFilesAreNotUsersFiles(t *testing.T) {
+	const dirs = "C /etc\nA /etc/cni\nA /etc/cni/net.d\nA /opt\nA /opt/cni\nA /opt/cni/bin\n"
+	for files, want := range map[string]string{
+		"": "[]", // after proa down
+		"A /etc/cni/net.d/03-proa.conflist\nA /opt/cni/bin/proa-cni\nA /opt/cni/bin/proa-cni.sock": "[]", // after a kill
+		"A /opt/cni/bin/mine": "[/opt/cni/bin/mine]",
+	} {
+		if got := fmt.Sprint(usersFiles(dirs+files, nil)); got != want {
+			t.Errorf("%q: got %s, want %s", files, got, want)
+		}
+	}
+}
+
 func TestAnImpossiblePlanNeedsNoDaemon(t *testing.T) {
 	newHome(t)
 	c, line := &cluster{name: "a"}, parseLine(t, []string{"up", "--api-only"})

@@ -12,6 +12,7 @@ import (
 var disposable = []string{
 	"/dev", "/proc", "/sys", "/run", "/var/log", "/root/.kube", "/root/.cache", "/root/.config", "/etc/proa", "/tmp/session-*",
 	"/etc/mtab", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/var/lib/proa*", "/var/lib/kubelet", clientRoots,
+	"/etc/cni/net.d/*-proa.conflist", "/opt/cni/bin/proa-cni*",
 }
 
 // removeForReplacement removes the stopped container, unless that would lose what pods have written to hostPath volumes.
@@ -35,7 +36,7 @@ func (c *cluster) removeForReplacement(ctx context.Context) error {
 // usersFiles returns the files and empty directories that the output of `docker diff` lists as added, other than
 // disposable ones and mount points.
 func usersFiles(changes string, mounts []string) (files []string) {
-	ignored := map[string]bool{}
+	ignored := map[string]bool{"/etc/cni/net.d": true, "/opt/cni/bin": true} // proa creates them, and pods may add files
 	for _, local := range mounts {
 		ignored[mountedAt(local)] = true
 	}
