@@ -323,6 +323,9 @@ func TestInvalidJoins(t *testing.T) {
 		"a taken name":   {append([]string{"--node-name", s.node()}, good...), "kubectl delete node " + s.node()},
 		"a bad name":     {append([]string{"--node-name", "No_Name"}, good...), "--node-name"},
 		"nobody listens": {[]string{"--server", fmt.Sprintf("https://%s:1", machine.Host), "--token", good[3], "--ca-hash", good[5]}, "connection refused"},
+		"upper case": { // the hash is verified before the token
+			[]string{"--server", server, "--token", "abcdef.0123456789abcdef", "--ca-hash", strings.ToUpper(good[5])}, "token is unknown",
+		},
 	} {
 		out, err := second.Proa(t.Context(), append([]string{"join"}, c.args...)...)
 		if err == nil || !strings.Contains(out, c.want) {

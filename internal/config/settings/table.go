@@ -80,7 +80,7 @@ func joinSettings(s *Settings) []Setting {
 		Name: "token", Scope: HostScope, value: one(&s.Join.Token, text), Storage: Handled, Traits: Secret,
 		Help: "join token (default: $" + TokenEnv + ")",
 	}, {
-		Name: "ca-hash", Scope: HostScope, value: one(&s.Join.CAHash, text), Storage: Transient,
+		Name: "ca-hash", Scope: HostScope, value: one(&s.Join.CAHash, word), Storage: Transient,
 		Help: "hash of the cluster's CA key, as sha256:HASH, used to verify the server",
 	}}
 }

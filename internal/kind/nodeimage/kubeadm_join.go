@@ -122,7 +122,8 @@ func discoverCA(ctx context.Context, d translate.Discovery) (*x509.Certificate, 
 	}
 
 	for _, ca := range chain {
-		if ca.IsCA && (len(d.CAHashes) == 0 || slices.Contains(d.CAHashes, pki.CertHash(ca))) {
+		pinned := slices.ContainsFunc(d.CAHashes, func(hash string) bool { return strings.EqualFold(hash, pki.CertHash(ca)) })
+		if ca.IsCA && (len(d.CAHashes) == 0 || pinned) {
 			return ca, nil
 		}
 	}
