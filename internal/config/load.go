@@ -46,13 +46,13 @@ func (c Cluster) with(want Config) (Cluster, error) {
 	if err := settings.CheckChanges(c.Recorded(), want.Values().Only(settings.Recorded.Has), false); err != nil {
 		return Cluster{}, err
 	}
+	if err := c.CheckJoin(want.Layout, want.Join); err != nil {
+		return Cluster{}, err
+	}
 	switch {
 	// Ignore --server if this host is already one of the cluster's servers. The flag is present when the host rejoins,
 	// or when its systemd unit still has the original join flags.
-	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0):
-	case want.Join.Server != "" && c.Server == "":
-		return Cluster{}, advice.Errorf("the data directory already holds a cluster: choose another directory with --data-dir, or delete the cluster with %s",
-			advice.Run("down --purge"))
+	case want.Join.Server != "" && c.mayHavePeers():
 	case want.Join.Server != "":
 		c.Server = want.Join.Server
 	case want.APIPort != 0 && c.Server != "":
@@ -65,6 +65,18 @@ func (c Cluster) with(want Config) (Cluster, error) {
 	}
 	return c.record(want.Values()), nil
 }
+
+// CheckJoin returns an error if a join is requested for the data directory of a cluster's only server.
+func (c Cluster) CheckJoin(l layout.Layout, want Join) error {
+	if want.Server == "" || c.Server != "" || c.mayHavePeers() {
+		return nil
+	}
+	return advice.Errorf("%s already holds a cluster of its own: choose another directory with --data-dir, "+
+		"or delete that cluster and its volumes with %s", l.Data, advice.Run("down --purge"))
+}
+
+// mayHavePeers reports whether this server has joined other servers, or allows them to join.
+func (c Cluster) mayHavePeers() bool { return c.Joined != "" || c.EtcdPort != 0 }
 
 // apply applies the requested flags to c, and saves the result if anything changed.
 func (c Cluster) apply(path string, want Config) (Cluster, error) {

@@ -282,9 +282,8 @@ func CheckRejoin(ctx context.Context, c Config) error {
 		return advice.Errorf("the token is for a server, but %s holds an agent. To make it a server, drain its node, run %s, "+
 			"which deletes its volumes, and delete the node. Then join again", c.Layout.Data, advice.Run("down --purge"))
 	}
-	if c.Join.Server != "" && saved.Pods.IsValid() && saved.Server == "" && saved.Joined == "" && saved.EtcdPort == 0 {
-		return advice.Errorf("%s already holds a cluster of its own: delete it with %s before you join another, or choose another --data-dir",
-			c.Layout.Data, advice.Run("down --purge"))
+	if err := saved.CheckJoin(c.Layout, c.Join); err != nil && saved.Pods.IsValid() {
+		return err
 	}
 	if c.Join.Server == "" || c.Join.Token == "" || saved.EtcdPort == 0 {
 		return nil
