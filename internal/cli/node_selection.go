@@ -10,8 +10,8 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/cluster/access/userconfig"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/state/control"
-	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -75,7 +75,7 @@ func openAccess(ctx context.Context, findCluster clusterFinder, kubeconfig strin
 		access, err = connect.AsCaller(userconfig.CallersFiles(), l)
 	}
 	if errors.Is(err, control.ErrNotRunning) {
-		return nil, advice.Errorf("%w: start it with %s", err, advice.Run("up"))
+		return nil, lifecycle.NotRunning(l)
 	}
 	return access, err
 }

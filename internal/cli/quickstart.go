@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/cli/whycmd"
 	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/cluster/access/userconfig"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/operation/quickstart"
 	"github.com/proa-project/proa/internal/cluster/operation/quickstart/deploy"
 	"github.com/proa-project/proa/internal/cluster/state/control"
@@ -28,7 +29,6 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 	"github.com/proa-project/proa/internal/diagnose/why"
 	"github.com/proa-project/proa/internal/runtime/images"
-	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -44,7 +44,7 @@ func (h onHost) quickstart(cmd *cobra.Command, _ []string) error {
 func runQuickstart(ctx context.Context, out, progress io.Writer, l layout.Layout) error {
 	status, err := control.Dial(l.Control()).Status(ctx)
 	if errors.Is(err, control.ErrNotRunning) {
-		return fmt.Errorf("%w; start it with: %s", err, datadir.Reader(l.Data).Line(advice.Run("up")))
+		return lifecycle.NotRunning(l)
 	}
 	if err != nil {
 		return err

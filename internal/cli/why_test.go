@@ -38,7 +38,8 @@ func checkWhyFollowsTheEnvironment(t *testing.T, extension string) {
 
 	empty := t.TempDir()
 	for flags, want := range map[string]string{
-		"": "shop/web not found", "-n other": "other/web not found", "--data-dir " + empty: "proa is not running: start it with",
+		"": "shop/web not found", "-n other": "other/web not found",
+		"--data-dir " + empty: "proa is not running in " + empty + ": start it with",
 	} {
 		root := newRoot(Servers{})
 		root.SetErr(io.Discard)
