@@ -67,6 +67,7 @@ func TestUpstreamSettings(t *testing.T) {
 	s.admission()
 	s.nodePorts()
 	s.corefile()
+	s.customFiles()
 	s.corefileForCoreDNS()
 	s.schedulerProfiles()
 	s.nodeFailure()
@@ -140,6 +141,24 @@ func (s configured) corefile() {
 		s.until("the stub domain resolves in "+pod, func() bool { return strings.Contains(s.resolve(pod, "a", "a.stub.cluster.local"), "192.0.2.53") })
 	}
 	s.contains(tail(filepath.Join(s.cluster.Data, "log", "proa.log"), 1000), "A IN a.stub.cluster.local.")
+}
+
+func (s configured) customFiles() {
+	const block = "custom.cluster.local {\n hosts {\n 192.0.2.9 a.custom.cluster.local\n }\n}"
+	s.kubectl("-n", "kube-system", "create", "configmap", "coredns-custom", "--from-literal=a.server="+block)
+	s.contains(s.rejected("-n", "kube-system", "get", "configmap", "coredns-custom", "--as=proa:node-services"), "Forbidden")
+	if err := s.setCorefile(func(text string) string { return text + "\nimport custom/*.server" }, nil); err != nil {
+		s.Fatal(err)
+	}
+	resolves := func(address string) {
+		for _, pod := range []string{"web", "asks"} {
+			s.until(pod+" gets "+address, func() bool { return strings.Contains(s.resolve(pod, "a", "a.custom.cluster.local"), address) })
+		}
+	}
+	resolves("192.0.2.9")
+	changed := strings.Replace(block, "192.0.2.9", "192.0.2.10", 1)
+	s.kubectl("-n", "kube-system", "patch", "configmap", "coredns-custom", "-p", fmt.Sprintf(`{"data": {"a.server": %q}}`, changed))
+	resolves("192.0.2.10")
 }
 
 func (s configured) corefileForCoreDNS() {

@@ -27,16 +27,20 @@ func (s *Server) mandatoryPlugins(a authorizer.Authorizer) []admission.Interface
 		admit.AllocationAdminAccess(s.latestNamespace),
 		admit.PolicyParams{Authorizer: a, Policy: s.storedPolicy, Resource: s.resourceOfKind},
 		admit.PodCertificateSigning(a),
-		admit.Corefile(func(ctx context.Context, namespace, name string) (*corev1.Service, error) {
-			return objects.GetLatest[*corev1.Service](ctx, s.stores["services"], namespace, name)
-		}, func(ctx context.Context, namespace, name string) (*corev1.ConfigMap, error) {
-			return objects.GetLatest[*corev1.ConfigMap](ctx, s.stores["configmaps"], namespace, name)
-		}),
+		admit.Corefile(s.latestService, s.latestConfigMap),
 	}
 	if !s.config.API.Lacks(kubeversion.Plugin, "ClaimStatus") {
 		plugins = append(plugins, admit.ClaimStatus(a))
 	}
 	return plugins
+}
+
+func (s *Server) latestService(ctx context.Context, namespace, name string) (*corev1.Service, error) {
+	return objects.GetLatest[*corev1.Service](ctx, s.stores["services"], namespace, name)
+}
+
+func (s *Server) latestConfigMap(ctx context.Context, namespace, name string) (*corev1.ConfigMap, error) {
+	return objects.GetLatest[*corev1.ConfigMap](ctx, s.stores["configmaps"], namespace, name)
 }
 
 // simplePlugins returns the plugins whose creation cannot fail and starts nothing, by upstream's names.

@@ -49,7 +49,8 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	if relations.CachedPods, err = informer.PodsOfNodes(informer.Pods(s.Informers()).Informer()); err != nil {
 		return nil, err
 	}
-	if g.Authorization.Authorizer, err = authz.New(authz.NewNode(relations), s.rbac); err != nil {
+	dns := authz.Corefile{ConfigMap: s.latestConfigMap, Service: s.latestService}
+	if g.Authorization.Authorizer, err = authz.New(authz.NewNode(relations), dns, s.rbac); err != nil {
 		return nil, err
 	}
 	g.Authorization.Authorizer = s.emulator.Authorizer(g.Authorization.Authorizer)

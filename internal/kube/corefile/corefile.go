@@ -52,11 +52,11 @@ func Parse(data map[string]string) (blocks []*Block, err error) {
 	if len(data[Key]) > maxSize {
 		return nil, errors.New("the Corefile is larger than 1 MiB")
 	}
-	tokens, err := expandImports(data)
+	expanded, err := expandImports(data)
 	if err != nil {
 		return nil, err
 	}
-	file, err := parseSyntax(tokens)
+	file, err := parseSyntax(expanded.out)
 	if err != nil {
 		return nil, err
 	}

@@ -110,5 +110,14 @@ func FuzzParse(f *testing.F) {
 			f.Add(strings.Join(slices.Concat(words[:i], words[j:]), " "))
 		}
 	}
-	f.Fuzz(func(_ *testing.T, text string) { _, _ = Parse(map[string]string{Key: text}) })
+	f.Add(`import "`)
+	f.Add(". {\n}\nimport */a")
+	f.Fuzz(func(t *testing.T, text string) {
+		data := map[string]string{Key: text}
+		without, err := Parse(data)
+		with, errWith := Parse(Files(data, map[string]string{"a": "a.test {\n}"}))
+		if !RefersToCustom(data) && ((err == nil) != (errWith == nil) || len(with) != len(without)) {
+			t.Errorf("%q depends on the custom files", text)
+		}
+	})
 }

@@ -24,13 +24,21 @@ type importer struct {
 	out            []token
 	braces         int // open in out
 	imports, bytes int
+	sawCustom      bool // an import has looked into customDir
 }
 
-// expandImports returns the tokens of the Corefile. The keys of files are paths below /etc/coredns.
-func expandImports(files map[string]string) ([]token, error) {
-	x := importer{files: files, names: slices.Sorted(maps.Keys(files)), snippets: map[string][]token{}}
-	err := x.expand(tokenize(Key, files[Key]), 0)
-	return x.out, err
+// expandImports returns an importer whose output is the tokens of the Corefile.
+// The keys of files are paths below /etc/coredns.
+func expandImports(files map[string]string) (*importer, error) {
+	x := &importer{files: files, names: slices.Sorted(maps.Keys(files)), snippets: map[string][]token{}}
+	return x, x.expand(tokenize(Key, files[Key]), 0)
+}
+
+// RefersToCustom reports whether the Corefile in the data of ConfigMap, with its imports, names files of
+// CustomConfigMap. If it does not, it means the same without that ConfigMap.
+func RefersToCustom(data map[string]string) bool {
+	x, _ := expandImports(data) // a custom file that is missing here is an error
+	return x.sawCustom || slices.ContainsFunc(x.out, func(t token) bool { return strings.HasPrefix(unquote(t.text), filesDir+customDir) })
 }
 
 func (x *importer) expand(tokens []token, depth int) (err error) {
@@ -136,6 +144,9 @@ func (x *importer) match(pattern, from string) (files []string, err error) {
 		return nil, fmt.Errorf("%.64q: a glob may have only one * and one ?", pattern)
 	}
 
+	if inCustom, _ := path.Match(path.Dir(glob), path.Dir(customDir)); inCustom {
+		x.sawCustom = true
+	}
 	for _, name := range x.names {
 		if matches, _ := path.Match(glob, name); matches { // the pattern is valid
 			files = append(files, name)

@@ -6,6 +6,24 @@ import (
 	"testing"
 )
 
+func TestRefersToCustom(t *testing.T) {
+	for text, want := range map[string]bool{
+		Default("cluster.local")[Key]: false, "# import custom/*.server": false, "import *": false, "import custom": false,
+		"import custom/../a": false, "import customer/a": false, `a " b`: false, `import "`: false,
+		"import custom/*.server": true, `import "/etc/coredns/custom/a"`: true, "import */a": true, "import ./c?stom//a": true,
+		". {\r\nhosts /etc/coredns/custom/hosts\r\n}": true, ". {\nforward . tls://192.0.2.1 {\ntls /etc/coredns/custom/ca\n}\n}": true,
+	} {
+		for _, data := range []map[string]string{{Key: text}, {Key: "import part", "part": text}} {
+			if got := RefersToCustom(data); got != want {
+				t.Errorf("%q: got %t", data, got)
+			}
+		}
+		if RefersToCustom(map[string]string{Key: ". {\n}", "unused": text}) {
+			t.Errorf("%q counts in a key that is not imported", text)
+		}
+	}
+}
+
 func TestImportsEqualTheirText(t *testing.T) {
 	want, err := Parse(map[string]string{Key: ". {\nerrors\nhosts {\n192.0.2.1 a\n}\n}\na.test {\nerrors\n}\nb.test {\nlog\n}"})
 	if err != nil {

@@ -110,8 +110,9 @@ func parseSyntax(tokens []token) (*directive, error) {
 	return open[0], nil
 }
 
+// unquote returns a token without its quotation marks, if it has both.
 func unquote(token string) string {
-	if token[0] != '"' {
+	if token[0] != '"' || !strings.HasSuffix(token[1:], `"`) {
 		return token
 	}
 	return strings.ReplaceAll(token[1:len(token)-1], `\"`, `"`)

@@ -1,7 +1,6 @@
 package dns
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -23,12 +22,9 @@ import (
 // corefileWait bounds how long queries wait for the ConfigMap at startup. A node that may not read it uses the default.
 const corefileWait = 3 * time.Second
 
-const (
-	corefileKey = corefile.Namespace + "/" + corefile.ConfigMap
-	customKey   = corefile.Namespace + "/" + corefile.CustomConfigMap
-)
+const corefileKey = corefile.Namespace + "/" + corefile.ConfigMap
 
-// NewCorefileInformer returns an informer for Config.ConfigMaps or Config.CustomConfigMaps that needs access only to the
+// NewCorefileInformer returns an informer for Config.ConfigMaps or Config.NewCustomInformer that needs access only to the
 // ConfigMap with that name.
 func NewCorefileInformer(client kubernetes.Interface, name string) cache.SharedIndexInformer {
 	return coreinformers.NewFilteredConfigMapInformer(client, corefile.Namespace, 0, nil, func(o *metav1.ListOptions) {
@@ -40,7 +36,7 @@ func NewCorefileInformer(client kubernetes.Interface, name string) cache.SharedI
 type reloader struct {
 	server     *Server
 	configMaps cache.SharedIndexInformer
-	custom     cache.SharedIndexInformer
+	custom     customFiles
 	recorder   record.EventRecorder
 	changed    chan struct{}     // capacity 1
 	seen       map[string]string // the files that were last loaded or rejected
@@ -49,53 +45,81 @@ type reloader struct {
 // newReloader loads the default Corefile, and registers for changes.
 func newReloader(s *Server, c Config) (*reloader, error) {
 	r := &reloader{
-		server: s, configMaps: c.ConfigMaps, custom: cmp.Or(c.CustomConfigMaps, c.ConfigMaps), recorder: c.Recorder,
+		server: s, configMaps: c.ConfigMaps, custom: customFiles{newInformer: c.NewCustomInformer}, recorder: c.Recorder,
 		changed: make(chan struct{}, 1), seen: corefile.Default(c.Domain),
 	}
-	return r, errors.Join(s.load(r.seen), r.watch(r.configMaps, corefileKey), r.watch(r.custom, customKey),
+	if c.NewCustomInformer == nil {
+		r.custom.informer = c.ConfigMaps
+	}
+	return r, errors.Join(s.load(r.seen), r.watch(r.configMaps, corefileKey), r.watch(r.configMaps, customKey),
 		r.watch(informer.Services(c.Informers).Informer(), corefile.Namespace+"/"+corefile.Service))
 }
 
 func (r *reloader) watch(objects cache.SharedIndexInformer, key string) error {
 	signal := func(o any) {
 		if changed, _ := cache.DeletionHandlingMetaNamespaceKeyFunc(o); changed == key {
-			select {
-			case r.changed <- struct{}{}:
-			default:
-			}
+			r.signal()
 		}
 	}
 	_, err := objects.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: signal, DeleteFunc: signal, UpdateFunc: func(_, o any) { signal(o) }})
 	return err
 }
 
+func (r *reloader) signal() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// loadFirst loads what it can read within corefileWait, because there is no previous Corefile to keep.
 func (r *reloader) loadFirst(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, corefileWait)
+	bounded, cancel := context.WithTimeout(ctx, corefileWait)
 	defer cancel()
-	cache.WaitFor(ctx, "", r.configMaps.HasSyncedChecker(), r.custom.HasSyncedChecker())
-	r.reload()
+	cache.WaitFor(bounded, "", r.configMaps.HasSyncedChecker())
+	configMap, data, complete := r.files(ctx)
+	if !complete && cache.WaitFor(bounded, "", r.custom.informer.HasSyncedChecker()) {
+		configMap, data, _ = r.files(ctx)
+	}
+	r.reload(configMap, data)
 }
 
 func (r *reloader) run(ctx context.Context) {
+	defer r.custom.stop()
 	for {
 		select {
 		case <-r.changed:
-			r.reload()
+			if configMap, data, complete := r.files(ctx); complete {
+				r.reload(configMap, data)
+			}
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// reload loads the Corefile if it has changed. Like CoreDNS, it keeps the previous one if the new one is invalid.
-func (r *reloader) reload() {
-	s := r.server
-	data := corefile.Default(s.zone.Domain)
+// files returns the Corefile's ConfigMap, if it exists, and the files to load. They are not complete while the custom
+// files that they refer to have not been read.
+func (r *reloader) files(ctx context.Context) (_ *v1.ConfigMap, data map[string]string, complete bool) {
+	zone := r.server.zone
+	data = corefile.Default(zone.Domain)
 	stored, _, _ := r.configMaps.GetStore().GetByKey(corefileKey)
 	configMap, exists := stored.(*v1.ConfigMap)
-	if service, _ := s.zone.Catalog.Service(corefile.Namespace, corefile.Service); exists && corefile.ForBuiltIn(configMap, service) {
-		data = corefile.Files(configMap.Data, r.customData())
+	if service, _ := zone.Catalog.Service(corefile.Namespace, corefile.Service); exists && corefile.ForBuiltIn(configMap, service) {
+		data = configMap.Data
 	}
+	if !corefile.RefersToCustom(data) {
+		r.custom.stop()
+		return configMap, data, true
+	}
+	r.startCustom(ctx)
+	complete = r.custom.newInformer == nil || r.custom.informer.HasSynced()
+	return configMap, corefile.Files(data, r.custom.data()), complete
+}
+
+// reload loads the Corefile if it has changed. Like CoreDNS, it keeps the previous one if the new one is invalid.
+func (r *reloader) reload(configMap *v1.ConfigMap, data map[string]string) {
+	s := r.server
 	if maps.Equal(data, r.seen) {
 		return
 	}
@@ -106,14 +130,6 @@ func (r *reloader) reload() {
 		return
 	}
 	s.log.Info("Loaded the Corefile", "configMap", corefileKey)
-}
-
-func (r *reloader) customData() map[string]string {
-	stored, _, _ := r.custom.GetStore().GetByKey(customKey)
-	if configMap, exists := stored.(*v1.ConfigMap); exists {
-		return configMap.Data
-	}
-	return nil
 }
 
 func (s *Server) load(data map[string]string) error {

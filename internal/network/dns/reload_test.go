@@ -16,7 +16,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/proa-project/proa/internal/kube/corefile"
@@ -87,6 +91,68 @@ func TestServerFollowsTheConfigMap(t *testing.T) {
 	resolves("without those pods", "192.0.2.8")
 	check(t, client.CoreV1().ConfigMaps(corefile.Namespace).Delete(t.Context(), corefile.ConfigMap, metav1.DeleteOptions{}))
 	resolves("after the ConfigMap's deletion", "192.0.2.1")
+}
+
+func TestAgentWatchesCustomFilesOnlyWhileTheCorefileRefersToThem(t *testing.T) {
+	hosttest.NeedRoot(t)
+	client, events, informers := testClient(t), record.NewFakeRecorder(10), make(chan cache.SharedIndexInformer, 10)
+	server := serveCluster(t, client, func(c *Config) {
+		c.Recorder = events
+		c.NewCustomInformer = func() cache.SharedIndexInformer {
+			created := NewCorefileInformer(client, corefile.CustomConfigMap)
+			informers <- created
+			return created
+		}
+	}, serveElsewhere(t, "127.153.0.2").addr)
+	resolves := func(want string) {
+		t.Helper()
+		eventually(t, want, func() bool { return slices.Contains(addressesIn(ask(t, udp, server, "A", "a.test")), want) })
+	}
+	configMaps := client.CoreV1().ConfigMaps(corefile.Namespace)
+	custom := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: corefile.CustomConfigMap}}
+	_, err := configMaps.Create(t.Context(), custom, metav1.CreateOptions{})
+	check(t, err)
+	resolves("192.0.2.1")
+
+	for _, address := range []string{"192.0.2.9", "192.0.2.10"} {
+		custom.Data = map[string]string{"a": ". {\nhosts {\n" + address + " a.test\n}\n}"}
+		_, err := configMaps.Update(t.Context(), custom, metav1.UpdateOptions{})
+		check(t, err)
+		if len(informers) > 0 {
+			t.Fatal("an informer runs without a reference")
+		}
+		setCorefile(t, client, "import custom/a")
+		resolves(address)
+		setCorefile(t, client, ". {\nhosts /etc/coredns/NodeHosts\n}")
+		resolves("192.0.2.8")
+		eventually(t, "the informer stops", (<-informers).IsStopped)
+	}
+	if len(events.Events) > 0 {
+		t.Errorf("the Corefile was loaded without its files: %s", <-events.Events)
+	}
+}
+
+func TestAgentKeepsItsCorefileUntilItHasReadTheCustomFiles(t *testing.T) {
+	hosttest.NeedRoot(t)
+	client, slow, listing := testClient(t), fake.NewClientset(), make(chan struct{})
+	slow.PrependReactor("list", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
+		<-listing
+		return false, nil, nil
+	})
+	setCorefile(t, client, ". {\nhosts {\n192.0.2.7 a.test\n}\n}")
+	server := serveCluster(t, client, func(c *Config) {
+		c.NewCustomInformer = func() cache.SharedIndexInformer { return NewCorefileInformer(slow, corefile.CustomConfigMap) }
+	})
+	resolves := func(want string) bool { return slices.Contains(addressesIn(ask(t, udp, server, "A", "a.test")), want) }
+	eventually(t, "the first Corefile", func() bool { return resolves("192.0.2.7") })
+
+	setCorefile(t, client, ". {\nhosts /etc/coredns/NodeHosts\n}\nimport custom/*.server")
+	time.Sleep(200 * time.Millisecond)
+	if !resolves("192.0.2.7") {
+		t.Error("the Corefile was loaded without its files")
+	}
+	close(listing)
+	eventually(t, "the second Corefile, although there are no custom files", func() bool { return resolves("192.0.2.8") })
 }
 
 func TestAChangedClusterDomainIsServed(t *testing.T) {

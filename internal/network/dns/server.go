@@ -48,10 +48,10 @@ type Config struct {
 	ResolvConf  string // file that names the upstream servers
 	Informers   informer.Factory
 	ConfigMaps  cache.SharedIndexInformer // includes the Corefile's ConfigMap; the caller runs it
-	// CustomConfigMaps includes corefile.CustomConfigMap. It defaults to ConfigMaps; the caller runs it.
-	CustomConfigMaps cache.SharedIndexInformer
-	Recorder         record.EventRecorder
-	Observer         Observer // optional
+	// NewCustomInformer returns an informer for corefile.CustomConfigMap. It is nil if ConfigMaps includes that one.
+	NewCustomInformer func() cache.SharedIndexInformer
+	Recorder          record.EventRecorder
+	Observer          Observer // optional
 	// NodeAddrs, which is optional, resolves names ahead of the servers in ResolvConf. It returns nil for other names.
 	NodeAddrs func(name string) []netip.Addr
 	Log       *slog.Logger

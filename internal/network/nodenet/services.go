@@ -52,10 +52,9 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 	if c.ServeStatus {
 		components.Go(func() error { return n.proxy.ServeStatus(ctx) })
 	}
+	configMaps, newCustom := n.configMaps(ctx, clients, components)
 	n.dns, err = dns.New(dns.Config{
-		ConfigMaps:       n.configMaps(ctx, clients, components, corefile.ConfigMap),
-		CustomConfigMaps: n.configMaps(ctx, clients, components, corefile.CustomConfigMap),
-		Recorder:         clients.Recorder("cluster-dns", n.cfg.Cluster.Node),
+		ConfigMaps: configMaps, NewCustomInformer: newCustom, Recorder: clients.Recorder("cluster-dns", n.cfg.Cluster.Node),
 
 		Addrs: n.cfg.Cluster.NodeAddrs(), ServiceIPs: n.cfg.Cluster.DNSAddrs(), Domain: c.Domain, ClusterRanges: n.cfg.Cluster.Ranges.All(),
 		NodeAddrs:   c.NodeAddrs,
@@ -70,16 +69,18 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 	return n.makePolicies(ctx, clients, components)
 }
 
-// configMaps returns an informer that has one of the ConfigMaps for cluster DNS. An agent may not list other ConfigMaps.
+// configMaps returns the sources of the ConfigMaps for cluster DNS. An agent may not list other ConfigMaps.
 func (n *Network) configMaps(
-	ctx context.Context, clients *kubeclient.Set, components *errgroup.Group, name string,
-) cache.SharedIndexInformer {
+	ctx context.Context, clients *kubeclient.Set, components *errgroup.Group,
+) (main cache.SharedIndexInformer, newCustom func() cache.SharedIndexInformer) {
 	if !n.cfg.Agent {
-		return informer.ConfigMaps(clients.Informers).Informer()
+		return informer.ConfigMaps(clients.Informers).Informer(), nil
 	}
-	own := dns.NewCorefileInformer(clients.Services, name)
-	components.Go(func() error { own.RunWithContext(ctx); return nil })
-	return own
+	main = dns.NewCorefileInformer(clients.Services, corefile.ConfigMap)
+	components.Go(func() error { main.RunWithContext(ctx); return nil })
+	return main, func() cache.SharedIndexInformer {
+		return dns.NewCorefileInformer(clients.Services, corefile.CustomConfigMap)
+	}
 }
 
 // remoteAPIServers returns the address at which this worker node reaches the control plane. It returns nil on a control

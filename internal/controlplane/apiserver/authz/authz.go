@@ -10,12 +10,13 @@ import (
 )
 
 // New returns the authorizer of all requests. It consults, in order: superusers, permissions granted to everyone, the
-// node authorizer, and RBAC. The authorizers' names appear in denial reasons.
-func New(node *Node, rbac *RBAC) (authorizer.Authorizer, error) {
+// node authorizer, the Corefile's references, and RBAC. The authorizers' names appear in denial reasons.
+func New(node *Node, dns Corefile, rbac *RBAC) (authorizer.Authorizer, error) {
 	return union.New(
 		union.NamedAuthorizer{AuthorizerName: "kubernetes.io/system-privileged-group", Authorizer: authorizerfactory.NewPrivilegedGroups(user.SystemPrivilegedGroup)},
 		union.NamedAuthorizer{AuthorizerName: "public", Authorizer: authorizer.AuthorizerFunc(allowPublic)},
 		union.NamedAuthorizer{AuthorizerName: "node", Authorizer: node},
+		union.NamedAuthorizer{AuthorizerName: "corefile", Authorizer: authorizer.AuthorizerFunc(dns.authorize)},
 		union.NamedAuthorizer{AuthorizerName: "rbac", Authorizer: rbac},
 	)
 }

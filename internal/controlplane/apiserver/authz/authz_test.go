@@ -106,7 +106,7 @@ func TestDenialNamesItsAuthorizer(t *testing.T) {
 		ClusterRoles:        rbaclisters.NewClusterRoleLister(cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})),
 		ClusterRoleBindings: rbaclisters.NewClusterRoleBindingLister(indexer),
 	}
-	a, err := New(NewNode(NodeRelations{}), rbac)
+	a, err := New(NewNode(NodeRelations{}), Corefile{}, rbac)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ var namespacedRoles = []struct {
 	{metav1.NamespaceSystem, "system:controller:bootstrap-signer", "s:kube-system/bootstrap-signer", []string{read + ` | "" | secrets`}},
 	{metav1.NamespacePublic, "system:controller:bootstrap-signer", "s:kube-system/bootstrap-signer",
 		[]string{read + ` | "" | configmaps`, `update | "" | configmaps | cluster-info`, eventRule}},
-	{metav1.NamespaceSystem, nodeServices, "u:" + nodeServices, []string{read + ` | "" | configmaps | coredns coredns-custom`}},
+	{metav1.NamespaceSystem, nodeServices, "u:" + nodeServices, []string{read + ` | "" | configmaps | coredns`}},
 	{metav1.NamespaceSystem, "proa:controller:cluster-dns-controller", "s:kube-system/cluster-dns-controller", []string{
 		`create | "" | services configmaps`,
 		`get update patch | "" | services | kube-dns`,

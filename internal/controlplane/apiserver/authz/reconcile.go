@@ -18,29 +18,24 @@ func IsAutoUpdated(obj metav1.Object) bool {
 	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
 }
 
-// ReconcileClusterRole adds any missing rules of a default role (want) to the stored role (have), and reports whether the
-// stored role changed. For "proa:" roles it replaces the rules instead, because earlier versions granted nodes permissions
-// that an upgrade must revoke.
+// ReconcileClusterRole updates the stored role (have) with the rules of a default role (want), and reports whether the
+// stored role changed.
 func ReconcileClusterRole(have, want *rbacv1.ClusterRole) bool {
 	return autoUpdate(have, want, func() {
 		if want.AggregationRule == nil || have.AggregationRule == nil {
 			have.AggregationRule = want.AggregationRule.DeepCopy()
 		}
-		switch {
-		case want.AggregationRule != nil: // the aggregation controller maintains the rules
-			have.AggregationRule.ClusterRoleSelectors = appendMissing(have.AggregationRule.ClusterRoleSelectors, want.AggregationRule.ClusterRoleSelectors)
-		case strings.HasPrefix(want.Name, "proa:"):
-			have.Rules = want.Rules
-		default:
-			have.Rules = appendUncovered(have.Rules, want.Rules)
+		if rule := have.AggregationRule; rule != nil { // the aggregation controller maintains the rules
+			rule.ClusterRoleSelectors = appendMissing(rule.ClusterRoleSelectors, want.AggregationRule.ClusterRoleSelectors)
+		} else {
+			have.Rules = updatedRules(want.Name, have.Rules, want.Rules)
 		}
 	})
 }
 
-// ReconcileRole adds any missing rules of a default role (want) to the stored role (have), and reports whether the stored
-// role changed.
+// ReconcileRole is like ReconcileClusterRole, for a Role.
 func ReconcileRole(have, want *rbacv1.Role) bool {
-	return autoUpdate(have, want, func() { have.Rules = appendUncovered(have.Rules, want.Rules) })
+	return autoUpdate(have, want, func() { have.Rules = updatedRules(want.Name, have.Rules, want.Rules) })
 }
 
 // ReconcileClusterRoleBinding adds any missing subjects of a default binding (want) to the stored binding (have), and reports whether
@@ -72,7 +67,12 @@ func autoUpdate[T copyable[T]](have, want T, change func()) (changed bool) {
 	return !equality.Semantic.DeepEqual(before, have)
 }
 
-func appendUncovered(have, want []rbacv1.PolicyRule) []rbacv1.PolicyRule {
+// updatedRules adds any missing rules. For "proa:" roles it replaces the rules instead, because earlier versions granted
+// nodes permissions that an upgrade must revoke.
+func updatedRules(role string, have, want []rbacv1.PolicyRule) []rbacv1.PolicyRule {
+	if strings.HasPrefix(role, "proa:") {
+		return want
+	}
 	if equality.Semantic.DeepEqual(have, want) { // fast path: the rules are usually unchanged
 		return have
 	}
