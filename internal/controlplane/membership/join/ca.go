@@ -27,7 +27,7 @@ var hashFormat = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 // the server's certificate verifies against that CA.
 func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certificate, error) {
 	if !hashFormat.MatchString(caHash) {
-		return nil, errors.New("--ca-hash must be sha256: and 64 hexadecimal digits: copy all of it from `proa token create`")
+		return nil, errors.New("--ca-hash must be sha256: and 64 lower-case hexadecimal digits: copy all of it from `proa token create`")
 	}
 	dialer := tls.Dialer{Config: &tls.Config{
 		InsecureSkipVerify: true, // the chain is verified below, against caHash

@@ -73,7 +73,7 @@ func TestFetchCANamesAMalformedHash(t *testing.T) {
 	ca := newTestCA(t)
 	hash, at := pki.CertHash(ca.Certificate()), server(t, ca, []string{ServerName}, ca)
 	for _, wrong := range []string{hash[:len(hash)-2], hash + "\r", strings.ToUpper(hash), strings.TrimPrefix(hash, "sha256:")} {
-		if _, err := fetchCA(t.Context(), at, wrong); err == nil || !strings.Contains(err.Error(), "64 hexadecimal digits") {
+		if _, err := fetchCA(t.Context(), at, wrong); err == nil || !strings.Contains(err.Error(), "64 lower-case hexadecimal digits") {
 			t.Errorf("%q: %v", wrong, err)
 		}
 	}
