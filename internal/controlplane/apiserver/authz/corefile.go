@@ -24,8 +24,11 @@ func (c Corefile) authorize(ctx context.Context, a authorizer.Attributes) (autho
 		return authorizer.DecisionNoOpinion, "", nil
 	}
 	used, err := c.usesCustom(ctx)
+	if err != nil {
+		return authorizer.DecisionNoOpinion, "", err
+	}
 	if !used {
-		return authorizer.DecisionNoOpinion, "the built-in DNS server's Corefile does not refer to this ConfigMap", err
+		return authorizer.DecisionNoOpinion, "the built-in DNS server's Corefile does not refer to this ConfigMap", nil
 	}
 	return authorizer.DecisionAllow, "", nil
 }
