@@ -79,7 +79,10 @@ func (r *reloader) loadFirst(ctx context.Context) {
 	cache.WaitFor(bounded, "", r.configMaps.HasSyncedChecker())
 	configMap, data, complete := r.files(ctx)
 	if !complete && cache.WaitFor(bounded, "", r.custom.informer.HasSyncedChecker()) {
-		configMap, data, _ = r.files(ctx)
+		configMap, data, complete = r.files(ctx)
+	}
+	if !complete {
+		r.server.log.Warn("DNS starts without the Corefile's custom files, and loads them once it can read them", "configMap", customKey)
 	}
 	r.reload(configMap, data)
 }
