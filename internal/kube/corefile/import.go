@@ -37,7 +37,7 @@ func expandImports(files map[string]string) (*importer, error) {
 // RefersToCustom reports whether the Corefile in the data of ConfigMap, with its imports, names files of
 // CustomConfigMap. If it does not, it means the same without that ConfigMap.
 func RefersToCustom(data map[string]string) bool {
-	x, _ := expandImports(data) // a custom file that is missing here is an error
+	x, _ := expandImports(data) // importing a custom file fails here, after it has set sawCustom
 	return x.sawCustom || slices.ContainsFunc(x.out, func(t token) bool { return strings.HasPrefix(unquote(t.text), filesDir+customDir) })
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // New returns the authorizer of all requests. It consults, in order: superusers, permissions granted to everyone, the
-// node authorizer, the Corefile's references, and RBAC. The authorizers' names appear in denial reasons.
+// node authorizer, the Corefile authorizer, and RBAC. The authorizers' names appear in denial reasons.
 func New(node *Node, dns Corefile, rbac *RBAC) (authorizer.Authorizer, error) {
 	return union.New(
 		union.NamedAuthorizer{AuthorizerName: "kubernetes.io/system-privileged-group", Authorizer: authorizerfactory.NewPrivilegedGroups(user.SystemPrivilegedGroup)},

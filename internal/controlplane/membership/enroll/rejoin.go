@@ -282,8 +282,10 @@ func CheckRejoin(ctx context.Context, c Config) error {
 		return advice.Errorf("the token is for a server, but %s holds an agent. To make it a server, drain its node, run %s, "+
 			"which deletes its volumes, and delete the node. Then join again", c.Layout.Data, advice.Run("down --purge"))
 	}
-	if err := saved.CheckJoin(c.Layout, c.Join); err != nil && saved.Pods.IsValid() {
-		return err
+	if saved.Pods.IsValid() { // otherwise the directory may be empty
+		if err := saved.CheckJoin(c.Layout, c.Join); err != nil {
+			return err
+		}
 	}
 	if c.Join.Server == "" || c.Join.Token == "" || saved.EtcdPort == 0 {
 		return nil
