@@ -42,7 +42,7 @@ func (s *Server) adopt(h *Handover) {
 		stored[name] = os.NewFile(uintptr(fd), name)
 	}
 	for id, record := range containers {
-		s.adoptContainer(id, record, stored)
+		s.adoptContainer(id, record, stored, h)
 	}
 	s.removeIncomplete(containers)
 	for _, f := range stored {
@@ -105,7 +105,7 @@ func (s *Server) adoptSandbox(id string, record sandboxRecord) map[string]*os.Fi
 	return files
 }
 
-func (s *Server) adoptContainer(id string, record containerRecord, stored map[string]*os.File) {
+func (s *Server) adoptContainer(id string, record containerRecord, stored map[string]*os.File, h *Handover) {
 	c := newContainerEntry(id, record)
 	close(c.prepared)
 	s.containers[id] = c
@@ -134,6 +134,8 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	if c.streams, err = adoptStreams(s.store.containerDir(id), record.Status, stored); err != nil {
 		s.cfg.Log.Warn("Failed to take over streams", "container", id, "err", err)
 	}
+	// Attached clients come first, so that they receive what the container wrote during an upgrade.
+	s.conns.resume(h, func(ch ConnHandover) bool { return ch.Kind == kindAttach && ch.ContainerID == id })
 	if err := c.streams.startLogging(s.cfg.Log); err != nil {
 		s.cfg.Log.Error("Failed to take over streams", "container", id, "err", err)
 	}

@@ -96,19 +96,19 @@ func (a *attachment) join(s *Server) error {
 
 // copyStdin copies the client's input to the container until the client closes it.
 func (a *attachment) copyStdin(s *Server, into *os.File) {
-	defer a.stdin.Close()
 	buf := make([]byte, 8<<10)
 	for {
 		n, err := into.Write(a.pending)
 		a.pending = a.pending[n:]
 		if os.IsTimeout(err) {
-			return // interrupted for an upgrade; the new binary resumes the copy
+			return // interrupted for an upgrade; a.stdin stays open, and the new binary resumes the copy
 		}
 		if err != nil {
 			break // the container has closed its input
 		}
 		n, err = a.stdin.Read(buf)
 		if os.IsTimeout(err) {
+			_ = a.stdin.Close() // nothing was written to it
 			return
 		}
 		if err != nil {
@@ -116,6 +116,7 @@ func (a *attachment) copyStdin(s *Server, into *os.File) {
 		}
 		a.pending = buf[:n]
 	}
+	defer a.stdin.Close()
 	if st := s.containerRecordOf(a.c).Status; st.StdinOnce && !st.TTY {
 		s.closeStdin(a.c)
 	}

@@ -285,7 +285,7 @@ func (cs *connections) suspend(ctx context.Context, except int, kinds ...string)
 	}
 	for c := range cs.all {
 		if cs.suspending[c.kind] {
-			_ = c.conn.SetReadDeadline(time.Unix(1, 0))
+			c.conn.Interrupt()
 		}
 	}
 	cs.mu.Unlock()

@@ -160,7 +160,7 @@ func (s *Server) serveExec(conn *wire.Conn, e *execSession) (finished bool) {
 		}
 	case err := <-gone:
 		if errors.Is(err, wire.ErrIdle) {
-			return false
+			return s.finishIfExited(conn, e)
 		}
 		if !e.Persistent {
 			// Kill the whole process group, so that the command's children exit too.
@@ -174,6 +174,19 @@ func (s *Server) serveExec(conn *wire.Conn, e *execSession) (finished bool) {
 	return true
 }
 
+// finishIfExited ends an interrupted session if its process has been reaped, because the next binary could not learn
+// the exit status.
+func (s *Server) finishIfExited(conn *wire.Conn, e *execSession) (finished bool) {
+	select {
+	case <-e.exited:
+		_ = conn.Send("", s.exitStatus(e)) // fails only if the client is gone
+		wire.CloseAll(e.outputs)
+		return true
+	default:
+		return false
+	}
+}
+
 func (s *Server) exitStatus(e *execSession) keeper.ExitStatus {
 	status := keeper.ExitStatus{Code: e.exit.Code, Signal: e.exit.Signal}
 	if c := s.findContainer(e.ContainerID); c != nil && e.exit.Signal == int(syscall.SIGKILL) {
@@ -183,7 +196,7 @@ func (s *Server) exitStatus(e *execSession) keeper.ExitStatus {
 }
 
 func (s *Server) forwardSignals(conn *wire.Conn, e *execSession) error {
-	// An upgrade interrupts Receive with a deadline, but Receive clears that if a frame arrives at the same time.
+	// An upgrade cannot interrupt Receive while a frame is arriving.
 	for !s.conns.isSuspending(kindExec) {
 		_, body, files, err := conn.Receive()
 		wire.CloseAll(files)

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"errors"
 	"io"
 	"os"
 	"sync"
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/keeper/process"
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
@@ -49,7 +51,18 @@ func (s *Server) resumeExec(ch ConnHandover) (*execSession, error) {
 	for _, fd := range ch.Outputs {
 		e.outputs = append(e.outputs, os.NewFile(uintptr(fd), "exec output"))
 	}
-	return e, s.watchExec(e)
+	err := s.watchExec(e)
+	if !errors.Is(err, process.ErrGone) {
+		return e, err
+	}
+	// An upgrade that starts a reaper makes it the process's parent.
+	exit, logged := s.exits.Find(e.PID, e.StartTime)
+	if !logged {
+		return e, err
+	}
+	s.finishExecInGuest(e, exit)
+	e.proc, e.exit = process.Exited(), exit
+	return e, nil
 }
 
 func (s *Server) handOverOrphans(h *Handover) {
@@ -63,6 +76,9 @@ func (s *Server) handOverOrphans(h *Handover) {
 }
 
 func (s *Server) resumeOrphans(h *Handover) {
+	if h == nil {
+		return
+	}
 	for _, ch := range h.Orphans {
 		e, _ := s.resumeExec(ch) // the process's children may still write
 		s.adoptOrphan(e)

@@ -91,6 +91,8 @@ type Server struct {
 
 	listener *net.UnixListener
 	conns    *connections
+	// acceptStopped is closed when Run has stopped accepting connections; see stopAccepting.
+	acceptStopped chan struct{}
 
 	mu         sync.Mutex
 	sandboxes  map[string]*sandboxEntry
@@ -113,8 +115,8 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, store: store{filepath.Join(cfg.Run, "keeper")}, started: time.Now(),
 		exits:     process.ExitLog{Dir: ExitLogOf(cfg.Run).Dir, Only: cfg.ExitLogOnly},
 		sandboxes: map[string]*sandboxEntry{}, containers: map[string]*containerEntry{}, watched: map[int]*process.Process{},
-		orphans: map[*execSession]struct{}{},
-		events:  newBroadcaster(), idle: newIdleCollector(cfg.Log), startLimit: newStartLimiter(), stopped: make(chan struct{}),
+		orphans: map[*execSession]struct{}{}, acceptStopped: make(chan struct{}),
+		events: newBroadcaster(), idle: newIdleCollector(cfg.Log), startLimit: newStartLimiter(), stopped: make(chan struct{}),
 	}
 	s.conns = newConnections(s)
 	for _, dir := range []string{"sandboxes", "containers"} {
@@ -149,12 +151,13 @@ func New(cfg Config) (*Server, error) {
 	s.pool = newSandboxPool(s)
 	// Resume event subscriptions before s.adopt recovers the containers, so that subscribers are notified of containers
 	// that exited during the upgrade.
-	s.conns.resumeEvents(cfg.Handover)
+	s.conns.resume(cfg.Handover, func(ch ConnHandover) bool { return ch.Kind == kindEvents })
 	s.exits.RemoveFinished(func() { s.adopt(cfg.Handover) })
 	if err := s.listen(); err != nil {
 		return nil, err
 	}
-	s.conns.resume(cfg.Handover)
+	s.resumeOrphans(cfg.Handover)
+	s.conns.resume(cfg.Handover, func(ConnHandover) bool { return true })
 	return s, nil
 }
 
@@ -246,12 +249,19 @@ func (s *Server) Run(ctx context.Context) error {
 		return err
 	}
 	s.pool.refillLater()
-	defer context.AfterFunc(ctx, func() { _ = s.listener.Close() })()
+	keepListening := context.AfterFunc(ctx, func() { _ = s.listener.Close() }) // Accept reports the result
+	defer keepListening()
 	for {
 		u, err := s.listener.AcceptUnix()
 		if err == nil {
 			s.conns.serve(u)
 			continue
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) { // an upgrade is about to replace this process
+			keepListening() // closing would unlink the socket that the next binary inherits
+			close(s.acceptStopped)
+			<-ctx.Done()
+			return nil
 		}
 		select {
 		case <-s.stopped:

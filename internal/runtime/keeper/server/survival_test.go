@@ -275,11 +275,7 @@ func testUpgrade(t *testing.T, noReaper bool) {
 	}
 	defer e.Close()
 
-	for range 3 {
-		if err := k.Client.Upgrade(bounded(t), k.Programs.Keeper); err != nil {
-			t.Fatal(err)
-		}
-	}
+	upgradeRepeatedly(t, k, 3)
 	after, err := k.Client.Version(bounded(t))
 	if err != nil || (after.PID != before.PID) != noReaper || !after.Started.After(before.Started) {
 		t.Errorf("version %+v, before %+v, %v", after, before, err)

@@ -129,6 +129,7 @@ func (s *Server) upgrade(requester *connection, path string) error {
 		return fmt.Errorf("upgrade: %w", err)
 	}
 	// This is the point of no return. If the new binary cannot be executed, the current one re-executes itself.
+	s.stopAccepting()
 	s.preparing.Wait()
 	s.pool.close()
 	s.stopWatching()
@@ -142,6 +143,18 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	s.cfg.Log.Error("Failed to execute the new keeper, continuing with the old one", "path", path, "err", err)
 	s.abandon(s.execute("/proc/self/exe", h))
 	return nil
+}
+
+// stopAccepting makes the set of connections final, because execve closes those that the Handover omits. It waits for
+// Run, which begins only after New has resumed all connections from the previous upgrade. Later clients wait in the
+// listener's backlog for the next binary.
+func (s *Server) stopAccepting() {
+	if err := s.listener.SetDeadline(time.Unix(1, 0)); err != nil {
+		s.abandon(err)
+	}
+	<-s.acceptStopped
+	// The latest connections are suspended before their first request. Without a deadline, suspend cannot fail.
+	_ = s.conns.suspend(context.Background(), 1, kindRequests)
 }
 
 // abandon exits the process after an upgrade failure that cannot be rolled back. The containers keep running, and proa
@@ -282,39 +295,20 @@ func (s *Server) execute(path string, h *Handover) error {
 	return fmt.Errorf("execute %s: %w", path, syscall.Exec(path, args, s.cfg.Env))
 }
 
-// resumeEvents resumes the event subscriptions inherited in an upgrade.
-func (cs *connections) resumeEvents(h *Handover) {
+// resume resumes the matching connections that were inherited in an upgrade, and removes them from h.
+func (cs *connections) resume(h *Handover, matches func(ConnHandover) bool) {
 	if h == nil {
 		return
 	}
+	var rest []ConnHandover
 	for _, ch := range h.Conns {
-		if ch.Kind != kindEvents {
-			continue
-		}
-		conn, err := inheritConn(ch.FD)
-		if err != nil {
-			cs.s.cfg.Log.Error("Failed to resume an event subscription after an upgrade", "err", err)
-			continue
-		}
-		c := &connection{conn: conn, kind: kindEvents, events: cs.s.events.subscribe()}
-		cs.start(c)
-	}
-}
-
-// resume resumes the connections inherited in an upgrade, except for event subscriptions (see resumeEvents).
-func (cs *connections) resume(h *Handover) {
-	if h == nil {
-		return
-	}
-	cs.s.resumeOrphans(h)
-	for _, ch := range h.Conns {
-		if ch.Kind == kindEvents {
-			continue
-		}
-		if err := cs.resumeOne(ch); err != nil {
+		if !matches(ch) {
+			rest = append(rest, ch)
+		} else if err := cs.resumeOne(ch); err != nil {
 			cs.s.cfg.Log.Error("Failed to resume a connection after an upgrade", "kind", ch.Kind, "err", err)
 		}
 	}
+	h.Conns = rest
 }
 
 func (cs *connections) resumeOne(ch ConnHandover) error {
@@ -327,6 +321,8 @@ func (cs *connections) resumeOne(ch ConnHandover) error {
 	case kindUpgrade:
 		c.kind = kindRequests
 		err = conn.Send("", nil)
+	case kindEvents:
+		c.events = cs.s.events.subscribe()
 	case kindExec:
 		if c.exec, err = cs.s.resumeExec(ch); err != nil {
 			wire.CloseAll(c.exec.outputs)

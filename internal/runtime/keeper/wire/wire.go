@@ -15,6 +15,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -29,7 +30,8 @@ const (
 
 // Conn is one end of a connection. One Send and one Receive may run at the same time.
 type Conn struct {
-	u *net.UnixConn
+	u       *net.UnixConn
+	inFrame sync.Mutex // held while Receive reads the rest of a frame
 }
 
 // NewConn wraps u and takes ownership of it.
@@ -43,6 +45,15 @@ func (c *Conn) SetDeadline(t time.Time) error { return c.u.SetDeadline(t) }
 
 // SetReadDeadline sets the deadline of Receive.
 func (c *Conn) SetReadDeadline(t time.Time) error { return c.u.SetReadDeadline(t) }
+
+// Interrupt makes Receive return ErrIdle until the read deadline is cleared. It has no effect while a frame is arriving,
+// because an expired deadline would leave that frame half read.
+func (c *Conn) Interrupt() {
+	if c.inFrame.TryLock() {
+		defer c.inFrame.Unlock()
+		_ = c.u.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
+	}
+}
 
 // SetWriteDeadline sets the deadline of Send.
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.u.SetWriteDeadline(t) }
@@ -125,6 +136,8 @@ func (c *Conn) Receive() (head string, body []byte, files []*os.File, err error)
 	if n == 0 {
 		return "", nil, nil, io.EOF
 	}
+	c.inFrame.Lock()
+	defer c.inFrame.Unlock()
 	// Clear the deadline, so that a timeout cannot leave the frame half read.
 	_ = c.u.SetReadDeadline(time.Time{})
 	files, err = receivedFiles(oob[:oobn], flags)

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -87,6 +88,31 @@ func TestIdle(t *testing.T) {
 	a.Close()
 	if b.Alive() {
 		t.Fatal("taken for alive")
+	}
+}
+
+func TestInterruptLeavesNoFrameHalfRead(t *testing.T) {
+	a, b := pair(t)
+	const size = 8 << 20
+	frame := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, 2+size)...)
+	sent := make(chan error, 1)
+	go func() {
+		// This is more than the socket buffers, so the write returns only once Receive is inside the frame.
+		_, first := a.u.Write(frame[:len(frame)-1])
+		b.Interrupt()
+		time.Sleep(10 * time.Millisecond)
+		_, last := a.u.Write(frame[len(frame)-1:])
+		sent <- errors.Join(first, last)
+	}()
+	if _, body, _, err := b.Receive(); err != nil || len(body) != size {
+		t.Fatalf("%d bytes, %v", len(body), err)
+	}
+	if err := <-sent; err != nil {
+		t.Fatal(err)
+	}
+	b.Interrupt()
+	if _, _, _, err := b.Receive(); !errors.Is(err, ErrIdle) {
+		t.Errorf("between frames: %v", err)
 	}
 }
 
