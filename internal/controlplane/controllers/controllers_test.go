@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/clock"
@@ -29,6 +30,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 	"github.com/proa-project/proa/internal/controlplane/controllers"
 	"github.com/proa-project/proa/internal/controlplane/controllers/rootca"
+	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/sys/hosttest"
 )
 
@@ -37,7 +39,8 @@ const ns = "default"
 // cluster is a real API server with all controllers. It has no nodes: the tests act in their place.
 type cluster struct {
 	*apitest.Server
-	t *testing.T
+	t      *testing.T
+	caches informer.Factory // those of the controllers
 }
 
 func start(t *testing.T) *cluster {
@@ -70,7 +73,7 @@ func start(t *testing.T) *cluster {
 			}
 		}
 	})
-	c := &cluster{s, t}
+	c := &cluster{s, t, factory}
 	c.must(s.Client.CoreV1().Nodes().Create(t.Context(), &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}, metav1.CreateOptions{}))
 	c.eventually("the default service account", func() bool {
 		_, err := s.Client.CoreV1().ServiceAccounts(ns).Get(t.Context(), "default", metav1.GetOptions{})
@@ -215,6 +218,11 @@ func TestAnOrphanedReplicaSetIsAdopted(t *testing.T) {
 	c.running("the first Deployment has its ReplicaSet", func() bool { return slices.Equal(owners(), []string{"first"}) })
 	c.must(nil, apps.Deployments(ns).Delete(ctx, "first", metav1.DeleteOptions{PropagationPolicy: ptr(metav1.DeletePropagationOrphan)}))
 	c.eventually("the ReplicaSet is an orphan", func() bool { return slices.Equal(owners(), []string{"nobody"}) })
+	// As upstream, the controller learns of orphans from its cache, which may lag behind that of Deployments.
+	c.eventually("the controller sees the orphan", func() bool {
+		sets, err := informer.ReplicaSets(c.caches).Lister().List(labels.Everything())
+		return err == nil && len(sets) == 1 && metav1.GetControllerOf(sets[0]) == nil
+	})
 	create("second")
 	c.running("the second Deployment is complete", func() bool {
 		d, err := apps.Deployments(ns).Get(ctx, "second", metav1.GetOptions{})

@@ -14,7 +14,7 @@ import (
 )
 
 func TestEssentialsExistBeforeTheirControllersStart(t *testing.T) {
-	ctx, c := t.Context(), &cluster{apitest.Start(t), t}
+	ctx, c := t.Context(), &cluster{Server: apitest.Start(t), t: t}
 	core := c.Client.CoreV1()
 	api, err := core.Services(ns).Get(ctx, "kubernetes", metav1.GetOptions{})
 	c.must(api, err)
