@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/crilog"
@@ -16,7 +15,7 @@ import (
 type attachment struct {
 	c      *containerEntry
 	stdin  *os.File // read end; nil if there is no stdin
-	stdout *os.File // write end
+	stdout *os.File // write end; nil if the client disconnected before an upgrade
 	stderr *os.File // nil with TTY
 
 	detach []func()
@@ -76,10 +75,8 @@ func (a *attachment) join(s *Server) error {
 	if c.streams == nil {
 		return fmt.Errorf("container %s: %w", c.id, keeper.ErrNotRunning)
 	}
-	tees := map[*os.File]*crilog.Tee{a.stdout: &c.streams.outTee}
-	if a.stderr != nil {
-		tees[a.stderr] = &c.streams.errTee
-	}
+	tees := map[*os.File]*crilog.Tee{a.stdout: &c.streams.outTee, a.stderr: &c.streams.errTee}
+	delete(tees, nil)
 	a.overrun = make(chan struct{}, len(tees))
 	for pipe, tee := range tees {
 		a.detach = append(a.detach, tee.Add(pipe, sync.OnceFunc(func() { a.overrun <- struct{}{} })))
@@ -89,53 +86,10 @@ func (a *attachment) join(s *Server) error {
 		into = c.streams.terminal
 	}
 	if a.stdin != nil && into != nil {
+		s.inputs.add(a)
 		a.copying.Go(func() { a.copyStdin(s, into) })
 	}
 	return nil
-}
-
-// copyStdin copies the client's input to the container until the client closes it.
-func (a *attachment) copyStdin(s *Server, into *os.File) {
-	buf := make([]byte, 8<<10)
-	for {
-		n, err := into.Write(a.pending)
-		a.pending = a.pending[n:]
-		if os.IsTimeout(err) {
-			return // interrupted for an upgrade; a.stdin stays open, and the new binary resumes the copy
-		}
-		if err != nil {
-			break // the container has closed its input
-		}
-		n, err = a.stdin.Read(buf)
-		if os.IsTimeout(err) {
-			_ = a.stdin.Close() // nothing was written to it
-			return
-		}
-		if err != nil {
-			break
-		}
-		a.pending = buf[:n]
-	}
-	defer a.stdin.Close()
-	if st := s.containerRecordOf(a.c).Status; st.StdinOnce && !st.TTY {
-		s.closeStdin(a.c)
-	}
-}
-
-// closeStdin closes a container's stdin, including the copy in the sandbox's descriptor store.
-func (s *Server) closeStdin(c *containerEntry) {
-	c.streamMu.Lock()
-	defer c.streamMu.Unlock()
-	if c.streams == nil || c.streams.stdin == nil {
-		return
-	}
-	if sb := s.findSandbox(s.containerRecordOf(c).Status.SandboxID); sb != nil && sb.fds != nil {
-		if err := sb.fds.Drop(storedStdin(c.id)); err != nil {
-			s.cfg.Log.Warn("Failed to release stored descriptors", "container", c.id, "err", err)
-		}
-	}
-	_ = c.streams.stdin.Close()
-	c.streams.stdin = nil
 }
 
 // serveAttach serves an attach session. It returns true when the client disconnects or the container exits, and false
@@ -170,13 +124,6 @@ func (s *Server) serveAttach(conn *wire.Conn, a *attachment) (finished bool) {
 	_ = conn.Close()
 	// The client closes stdin too, so copyStdin returns once the container has read the remaining input.
 	return true
-}
-
-// interruptStdin stops copyStdin without closing the container's input.
-func (a *attachment) interruptStdin() {
-	if a.stdin != nil {
-		_ = a.stdin.SetReadDeadline(time.Unix(1, 0))
-	}
 }
 
 func (s *Server) resize(r keeper.ResizeRequest) error {

@@ -91,6 +91,7 @@ type Server struct {
 
 	listener *net.UnixListener
 	conns    *connections
+	inputs   inputSet
 	// acceptStopped is closed when Run has stopped accepting connections; see stopAccepting.
 	acceptStopped chan struct{}
 
@@ -115,7 +116,7 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, store: store{filepath.Join(cfg.Run, "keeper")}, started: time.Now(),
 		exits:     process.ExitLog{Dir: ExitLogOf(cfg.Run).Dir, Only: cfg.ExitLogOnly},
 		sandboxes: map[string]*sandboxEntry{}, containers: map[string]*containerEntry{}, watched: map[int]*process.Process{},
-		orphans: map[*execSession]struct{}{}, acceptStopped: make(chan struct{}),
+		orphans: map[*execSession]struct{}{}, inputs: inputSet{all: map[*attachment]struct{}{}}, acceptStopped: make(chan struct{}),
 		events: newBroadcaster(), idle: newIdleCollector(cfg.Log), startLimit: newStartLimiter(), stopped: make(chan struct{}),
 	}
 	s.conns = newConnections(s)
@@ -157,6 +158,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.resumeOrphans(cfg.Handover)
+	s.resumeOrphanedInputs(cfg.Handover)
 	s.conns.resume(cfg.Handover, func(ConnHandover) bool { return true })
 	return s, nil
 }

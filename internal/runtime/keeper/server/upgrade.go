@@ -28,6 +28,8 @@ type Handover struct {
 	Conns          []ConnHandover
 	// Orphans lists the exec sessions that have no connection anymore.
 	Orphans []ConnHandover `json:",omitempty"`
+	// Inputs lists the attach sessions that have no connection anymore, but input that the container has not read.
+	Inputs []ConnHandover `json:",omitempty"`
 	// Files holds the descriptors of the containers' stdin pipes and terminals, keyed by their sandbox.FDStore names.
 	Files map[string]int
 }
@@ -86,6 +88,9 @@ func (h *Handover) all() []int {
 	}
 	for _, c := range slices.Concat(h.Conns, h.Orphans) {
 		fds = append(fds, c.Outputs...)
+	}
+	for _, c := range h.Inputs {
+		fds = append(fds, c.Stdin)
 	}
 	for _, fd := range h.Files {
 		fds = append(fds, fd)
@@ -216,11 +221,13 @@ func (s *Server) handover(requester *connection) (*Handover, error) {
 		case c.exec != nil:
 			s.handOverExec(&ch, c.exec)
 		case c.attach != nil:
-			s.handOverAttachment(&ch, c.attach)
+			ch.Stdout, ch.Stderr = s.keepFile(c.attach.stdout), s.keepFile(c.attach.stderr)
+			s.handOverInput(&ch, c.attach)
 		}
 		h.Conns = append(h.Conns, ch)
 	}
 	s.handOverOrphans(h)
+	s.handOverOrphanedInputs(h)
 	for id, c := range s.containers {
 		if c.streams == nil {
 			continue
@@ -236,22 +243,6 @@ func (s *Server) handover(requester *connection) (*Handover, error) {
 		c.streams.errTee.CloseWithin(clientWriteTimeout)
 	}
 	return h, nil
-}
-
-// handOverAttachment stops copying an attached client's input and saves the session's state in ch.
-func (s *Server) handOverAttachment(ch *ConnHandover, a *attachment) {
-	ch.ContainerID = a.c.id
-	ch.Stdin, ch.Stdout, ch.Stderr = s.keepFile(a.stdin), s.keepFile(a.stdout), s.keepFile(a.stderr)
-	a.interruptStdin()
-	if st := a.c.streams; st != nil {
-		for _, f := range []*os.File{st.stdin, st.terminal} {
-			if f != nil {
-				_ = f.SetWriteDeadline(time.Unix(1, 0))
-			}
-		}
-	}
-	a.copying.Wait()
-	ch.Pending = a.pending
 }
 
 // keepFile calls keepOpen for f. It returns -1 if f is nil.

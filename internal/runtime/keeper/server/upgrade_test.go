@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -140,5 +141,23 @@ func TestAttachedClientReceivesOutputFromDuringAnUpgrade(t *testing.T) {
 	upgradeAcrossExit(t, k, status(t, k, c.ID).PID)
 	if got, err := io.ReadAll(session.Stdout()); err != nil || string(got) != "meanwhile\n" {
 		t.Errorf("output %q, %v", got, err)
+	}
+}
+
+// An upgrade follows a restart of proa, which disconnects all attached clients.
+func TestInputOfADisconnectedClientSurvivesUpgrades(t *testing.T) {
+	k := keepertest.Start(t)
+	c := run(t, k, k.Sandbox(t), "c", "until [ -e /tmp/gate ]; do sleep 0.01; done; wc -c >/tmp/count", func(c *keeper.Container) {
+		c.Stdin, c.StdinOnce = true, true
+	})
+	session, err := k.Client.Attach(bounded(t), c.ID, true)
+	succeed(t, err)
+	_, err = session.Stdin().Write(make([]byte, 100000)) // more than the container's pipe holds
+	succeed(t, errors.Join(err, session.Close()))
+	upgradeRepeatedly(t, k, 2)
+	succeed(t, os.WriteFile(filepath.Join(k.Rootfs, "tmp", "gate"), nil, 0o644))
+	wait(t, k, c.ID)
+	if got, err := os.ReadFile(filepath.Join(k.Rootfs, "tmp", "count")); err != nil || string(got) != "100000\n" {
+		t.Errorf("the container read %q bytes, %v", got, err)
 	}
 }
