@@ -12,6 +12,7 @@ type Effect string
 // The effects.
 const (
 	Reads         Effect = "reads"
+	ReadsImages   Effect = "reads images"
 	Changes       Effect = "changes"
 	ChangesImages Effect = "changes images"
 	Destroys      Effect = "destroys"
@@ -93,6 +94,8 @@ func IntentOf(cmd *cobra.Command) inventory.Intent {
 		return inventory.Destroy
 	case e == Reads:
 		return inventory.Read
+	case e == ReadsImages:
+		return inventory.ListImages
 	case e == ChangesImages:
 		return inventory.StoreImages
 	}

@@ -17,9 +17,10 @@ func TestEveryCommandDeclaresItsEffectAndPrivilege(t *testing.T) {
 
 func TestTheEffectDeterminesHowTheClusterIsSelected(t *testing.T) {
 	for want, lines := range map[inventory.Intent][]string{
-		inventory.Read:        {"status", "keys status", "image ls", "node list", "why", "doctor"},
+		inventory.Read:        {"status", "keys status", "node list", "why", "doctor"},
 		inventory.Change:      {"up", "down", "down --purge=false", "backup", "kubeconfig", "node stop"},
 		inventory.StoreImages: {"image load", "image pull", "image rm"},
+		inventory.ListImages:  {"image ls"},
 		inventory.Destroy:     {"down --purge", "stop --purge", "restore", "recover", "node remove"},
 	} {
 		for _, line := range lines {

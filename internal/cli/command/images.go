@@ -80,7 +80,7 @@ func (t *Tree) imageList() *cobra.Command {
 		Short:   "List images",
 		Example: `  proa image ls
   proa image ls --all-nodes -o json`,
-		Annotations: Declare(Reads, NeedsCredentials),
+		Annotations: Declare(ReadsImages, NeedsCredentials),
 		Args:        cobra.NoArgs,
 	}
 	t.nodeFlags(cmd)

@@ -53,6 +53,19 @@ func TestSelect(t *testing.T) {
 	}
 }
 
+func TestImagesAreListedWhereTheyWereStored(t *testing.T) {
+	for _, defaultRuns := range []bool{false, true} {
+		for _, ephemeral := range []bool{false, true} {
+			clusters := []Cluster{{Name: "default", Running: defaultRuns}, {DataDir: "/e", Current: true, Ephemeral: ephemeral}}
+			stored, _, storeErr := Select(clusters, StoreImages)
+			listed, _, listErr := Select(clusters, ListImages)
+			if stored != listed || storeErr != nil || listErr != nil {
+				t.Errorf("%+v: stored in %q (%v), listed in %q (%v)", clusters, stored, storeErr, listed, listErr)
+			}
+		}
+	}
+}
+
 func TestStaleContextNotice(t *testing.T) {
 	gone := filepath.Join(t.TempDir(), "gone")
 	for _, tc := range []struct {

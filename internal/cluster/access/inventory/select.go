@@ -30,6 +30,8 @@ const (
 	// Destroy is for commands that discard data. They use the default cluster. As a safeguard, they fail if the default
 	// cluster exists but `proa status` would show another cluster, which the user may have meant.
 	Destroy
+	// ListImages is like Read, but follows StoreImages to an ephemeral cluster, so that it shows what was stored.
+	ListImages
 )
 
 // Select returns the data directory for a command that names no cluster, or "" for the default one. If other clusters
@@ -46,7 +48,8 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 		if intent == Destroy && !defaultRuns && slices.ContainsFunc(clusters, isDefault) {
 			return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is %s: add %s, or --name default", current, current.Flag())
 		}
-		if (intent == Read || intent == StoreImages) && !defaultRuns || intent == StoreImages && current.Ephemeral {
+		images := intent == StoreImages || intent == ListImages
+		if (intent == Read || images) && !defaultRuns || images && current.Ephemeral {
 			return current.DataDir, fmt.Sprintf("Using %s, which is kubectl's current context", current), nil
 		}
 		return "", fmt.Sprintf("Using the default cluster, but kubectl's current context is %s: for that one, add %s", current, current.Flag()), nil
