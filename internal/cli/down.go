@@ -98,6 +98,7 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 	if err != nil {
 		fmt.Fprintf(progress, "Cannot determine which kubeconfig files refer to this cluster: %v\n", err)
 	}
+	ephemeral := lifecycle.IsEphemeralServer(l, host.Owner(l))
 	if err := withNotice(progress, "Stopping", func() error { return lifecycle.Stop(ctx, l, purge) }); err != nil {
 		return err
 	}
@@ -107,6 +108,8 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 	}
 	kept, _ := fs.Glob(os.DirFS(l.Data), "*") // the pattern is valid
 	switch {
+	case !purge && ephemeral:
+		fmt.Fprintln(out, "stopped; the ephemeral cluster is deleted")
 	case !purge:
 		fmt.Fprintf(out, "stopped; the cluster's state stays in %s\n", l.Data)
 	case len(kept) > 0:

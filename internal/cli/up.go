@@ -132,9 +132,13 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 }
 
 func printReady(out io.Writer, status control.Status, began time.Time) {
+	subject, ready := "node "+status.Node, "Ready"
+	if status.APIOnly {
+		subject, ready = "the API server", "ready"
+	}
 	if status.Problem != "" {
-		fmt.Fprintf(out, "node %s is running, but %s\n", status.Node, printable.Inert(status.Problem))
+		fmt.Fprintf(out, "%s is running, but %s\n", subject, printable.Inert(status.Problem))
 	} else {
-		fmt.Fprintf(out, "node %s is Ready after %.1f s\n", status.Node, time.Since(began).Seconds())
+		fmt.Fprintf(out, "%s is %s after %.1f s\n", subject, ready, time.Since(began).Seconds())
 	}
 }

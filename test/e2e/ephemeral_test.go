@@ -62,3 +62,17 @@ func testEphemeral(t *testing.T, start string) {
 		}
 	}
 }
+
+func TestUpAndDownDescribeAnEphemeralAPIServer(t *testing.T) {
+	t.Parallel()
+	shell := exec.CommandContext(t.Context(), "sh", "-c",
+		`"$PROA" up --ephemeral --api-only --data-dir "$DATA" --kubeconfig "$DATA.kubeconfig" && "$PROA" down --data-dir "$DATA"; exit`)
+	shell.Env = append(os.Environ(), "PROA="+shared.Binary, "DATA="+filepath.Join(t.TempDir(), "data"))
+	shell.Stderr, shell.WaitDelay = t.Output(), time.Second
+	out, err := shell.Output()
+	for _, want := range []string{"the API server is ready after", "the ephemeral cluster is deleted"} {
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Errorf("got %q, %v, want %q", out, err, want)
+		}
+	}
+}
