@@ -38,6 +38,8 @@ type Handover struct {
 type ConnHandover struct {
 	FD   int
 	Kind string
+	// Failure is the encoded error for the client that requested the upgrade, if the old binary had to re-execute itself.
+	Failure string `json:",omitempty"`
 	// These fields describe an exec session.
 	ContainerID string `json:",omitempty"`
 	PID         int    `json:",omitempty"`
@@ -146,6 +148,11 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	}
 	err = s.execute(path, h)
 	s.cfg.Log.Error("Failed to execute the new keeper, continuing with the old one", "path", path, "err", err)
+	for i := range h.Conns {
+		if h.Conns[i].Kind == kindUpgrade {
+			h.Conns[i].Failure = keeper.EncodeError(err)
+		}
+	}
 	s.abandon(s.execute("/proc/self/exe", h))
 	return nil
 }
@@ -311,7 +318,7 @@ func (cs *connections) resumeOne(ch ConnHandover) error {
 	switch ch.Kind {
 	case kindUpgrade:
 		c.kind = kindRequests
-		err = conn.Send("", nil)
+		err = conn.Send(ch.Failure, nil)
 	case kindEvents:
 		c.events = cs.s.events.subscribe()
 	case kindExec:

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -160,4 +161,20 @@ func TestInputOfADisconnectedClientSurvivesUpgrades(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(k.Rootfs, "tmp", "count")); err != nil || string(got) != "100000\n" {
 		t.Errorf("the container read %q bytes, %v", got, err)
 	}
+}
+
+func TestUpgradeReportsABinaryThatCannotBeExecuted(t *testing.T) {
+	k := keepertest.Start(t)
+	before, err := k.Client.Version(bounded(t))
+	succeed(t, err)
+	// The script passes the check, and is gone when the keeper executes it.
+	path := filepath.Join(t.TempDir(), "vanishing-keeper")
+	succeed(t, os.WriteFile(path, fmt.Appendf(nil, "#!/bin/sh\n/bin/rm \"$0\"\nexec '%s' \"$@\"\n", k.Programs.Keeper), 0o755))
+	if err := k.Client.Upgrade(bounded(t), path); err == nil || !strings.Contains(err.Error(), "execute "+path) {
+		t.Errorf("got %v, want the error from executing %s", err, path)
+	}
+	if after, err := k.Client.Version(bounded(t)); err != nil || after.PID != before.PID {
+		t.Errorf("after the failed upgrade, the keeper has PID %d (%v), want %d", after.PID, err, before.PID)
+	}
+	upgradeRepeatedly(t, k, 1)
 }
