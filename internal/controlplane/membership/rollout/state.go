@@ -46,7 +46,8 @@ func (r *record) describe(v view) State {
 	}
 	for _, node := range v.live {
 		if node != v.node && !slices.Contains(r.peers(v), node) {
-			state.Differences = append(state.Differences, node+" has not reported its settings: it is joining, or runs an earlier release")
+			state.Differences = append(state.Differences,
+				node+" has not reported its settings: it is joining, has just stopped, or runs an earlier release")
 		}
 	}
 	return state
