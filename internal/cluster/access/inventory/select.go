@@ -30,7 +30,7 @@ const (
 	// Destroy is for commands that discard data. They use the default cluster. As a safeguard, they fail if the default
 	// cluster exists but `proa status` would show another cluster, which the user may have meant.
 	Destroy
-	// ListImages is like Read, but follows StoreImages to an ephemeral cluster, so that it shows what was stored.
+	// ListImages is for commands that list images. It is like Read, but selects an ephemeral cluster as StoreImages does.
 	ListImages
 )
 

@@ -47,7 +47,7 @@ func (a *attachment) copyStdin(s *Server, into *os.File) {
 		n, err = a.stdin.Read(buf)
 		if os.IsTimeout(err) {
 			s.inputs.remove(a)
-			_ = a.stdin.Close() // nothing was written to it
+			_ = a.stdin.Close() // in an upgrade, handOverInput has already duplicated the descriptor
 			return
 		}
 		if err != nil {
