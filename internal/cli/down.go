@@ -32,6 +32,11 @@ func (h onHost) down(cmd *cobra.Command, _ []string) error {
 	}
 	defer unregisterCluster(l)
 
+	if !h.KeepPods {
+		if done, err := downEphemeral(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l); done || err != nil {
+			return err
+		}
+	}
 	if os.Geteuid() != 0 && !l.Used() && !l.HasImageStore() && !(rootless.Config{Run: l.UserRun()}).Exist() {
 		fmt.Fprintf(cmd.OutOrStdout(), "there is no cluster in %s\n", l.Data)
 		return nil
@@ -61,6 +66,17 @@ func (h onHost) down(cmd *cobra.Command, _ []string) error {
 		}
 	}
 	return down(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, h.Purge)
+}
+
+func downEphemeral(ctx context.Context, out, progress io.Writer, l layout.Layout) (done bool, err error) {
+	err = withNotice(progress, "Stopping", func() (err error) {
+		done, err = lifecycle.StopEphemeral(ctx, l)
+		return err
+	})
+	if done && err == nil {
+		fmt.Fprintln(out, "stopped; the ephemeral cluster is deleted")
+	}
+	return done, err
 }
 
 func downKeepingPods(ctx context.Context, out io.Writer, l layout.Layout) error {
@@ -108,8 +124,8 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 	}
 	kept, _ := fs.Glob(os.DirFS(l.Data), "*") // the pattern is valid
 	switch {
-	case !purge && ephemeral:
-		fmt.Fprintln(out, "stopped; the ephemeral cluster is deleted")
+	case !purge && ephemeral: // with a lease that downEphemeral could not use, such as another user's
+		fmt.Fprintln(out, "stopped; the ephemeral cluster's server is deleting it")
 	case !purge:
 		fmt.Fprintf(out, "stopped; the cluster's state stays in %s\n", l.Data)
 	case len(kept) > 0:

@@ -63,16 +63,22 @@ func testEphemeral(t *testing.T, start string) {
 	}
 }
 
+// TestUpAndDownDescribeAnEphemeralAPIServer also checks that the directory is gone, and can be used again, as soon as
+// down returns. The lock on the kubeconfig delays the deletion.
 func TestUpAndDownDescribeAnEphemeralAPIServer(t *testing.T) {
 	t.Parallel()
-	shell := exec.CommandContext(t.Context(), "sh", "-c",
-		`"$PROA" up --ephemeral --api-only --data-dir "$DATA" --kubeconfig "$DATA.kubeconfig" && "$PROA" down --data-dir "$DATA"; exit`)
+	shell := exec.CommandContext(t.Context(), "sh", "-ec", `for flag in "" --purge; do
+		"$PROA" up --ephemeral --api-only --data-dir "$DATA" --kubeconfig "$DATA.kubeconfig"
+		touch "$DATA.kubeconfig.lock"; { sleep 1; rm "$DATA.kubeconfig.lock"; } &
+		"$PROA" down --data-dir "$DATA" $flag
+		test ! -e "$DATA"
+	done`)
 	shell.Env = append(os.Environ(), "PROA="+shared.Binary, "DATA="+filepath.Join(t.TempDir(), "data"))
 	shell.Stderr, shell.WaitDelay = t.Output(), time.Second
 	out, err := shell.Output()
 	for _, want := range []string{"the API server is ready after", "the ephemeral cluster is deleted"} {
-		if err != nil || !strings.Contains(string(out), want) {
-			t.Errorf("got %q, %v, want %q", out, err, want)
+		if err != nil || strings.Count(string(out), want) != 2 {
+			t.Errorf("got %q, %v, want %q twice", out, err, want)
 		}
 	}
 }

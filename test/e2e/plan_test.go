@@ -21,6 +21,11 @@ func TestRootlessEphemeralClusterLeavesNothing(t *testing.T) {
 	u.expect("is Ready", up+"proa quickstart --data-dir tmp/proa-*/; true")
 	u.expect("left: []", awaitNothing)
 
+	for _, before := range []string{"true", `kill -9 $(pgrep -u $USER -f '^proa server')`} {
+		u.expect("is deleted\nleft: []", up+before+` && proa down --data-dir tmp/proa-*/ && echo "left: [$(ls -A tmp)]"`)
+		u.expect("left: []", awaitNothing)
+	}
+
 	u.expect("killed", up+`kill -9 $(pgrep -u $USER -f '^proa server') && echo killed`)
 	u.expect("swept", "TMPDIR=$HOME/tmp proa up --ephemeral --api-only >kubeconfig && echo swept")
 	u.expect("left: []", awaitNothing)

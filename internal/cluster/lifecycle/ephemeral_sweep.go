@@ -54,13 +54,46 @@ func sweep(ctx context.Context, path string) error {
 		return nil //nolint:nilerr // the cluster is gone, or is another user's
 	}
 	defer l.file.Close()
-	if l.Network != "" && l.Network == namespaceOf("1", "net") && l.Network != namespaceOf("self", "net") {
-		return nil // its links and rules are out of reach
+	if l.isOutOfReach() {
+		return nil
 	}
 	if l.Caller.hasExited() || !l.Creator.isRunning() && filelock.TryLock(l.file) == nil {
 		return l.takeOver(ctx)
 	}
 	return nil
+}
+
+// StopEphemeral stops this user's ephemeral cluster in l, and returns once it is deleted. The server closes its control
+// socket before it deletes the cluster, so only the lease shows when that has finished. If l holds no such cluster,
+// StopEphemeral changes nothing and reports false.
+func StopEphemeral(ctx context.Context, l layout.Layout) (found bool, err error) {
+	if rootless.Inside() { // the process that runs this command there may hold the lease: see deleteRootless
+		return false, nil
+	}
+	return stopLeased(ctx, leasePath(l), l.Data)
+}
+
+func stopLeased(ctx context.Context, path, dataDir string) (found bool, err error) {
+	l, err := openLease(path)
+	if err != nil {
+		return false, nil //nolint:nilerr // the cluster is not ephemeral, or is another user's
+	}
+	defer l.file.Close()
+	if l.Layout.Data != dataDir || l.isOutOfReach() {
+		return false, nil
+	}
+	if own, err := isDisposable(l.Layout); err != nil || !own {
+		return false, err
+	}
+	if err := stopServer(ctx, l.Layout); err != nil {
+		return true, err
+	}
+	return true, l.takeOver(ctx)
+}
+
+// isOutOfReach reports whether the cluster's links and rules are in the host's network namespace, and this process is not.
+func (l *lease) isOutOfReach() bool {
+	return l.Network != "" && l.Network == namespaceOf("1", "net") && l.Network != namespaceOf("self", "net")
 }
 
 // takeOver waits until no other process holds the lease, and deletes what is left of the cluster.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -50,6 +51,35 @@ func TestSweep(t *testing.T) {
 		data, run, leased := fspath.Exists(l.Layout.Data), fspath.Exists(l.Layout.Run), fspath.Exists(dir+"/lease")
 		if data != c.keepsData || run != c.keepsData || leased != c.keepsLease {
 			t.Errorf("%s: data directory %t, run directory %t, lease %t", name, data, run, leased)
+		}
+	}
+}
+
+func TestStoppingAnEphemeralCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		fill             func(layout.Layout) error
+		other            string        // a suffix of the directory that the user names
+		serverNeeds      time.Duration // until it releases the lease
+		found, keepsData bool
+	}{
+		"with a slow server":               {fill: markOnDisk, serverNeeds: 200 * time.Millisecond, found: true},
+		"with a killed server":             {fill: markOnDisk, found: true},
+		"replaced by a persistent cluster": {fill: layout.Layout.Make, keepsData: true},
+		"with the ID of another directory": {fill: markOnDisk, other: "2", keepsData: true},
+	} {
+		dir := t.TempDir()
+		l := lease{Layout: layout.Layout{Data: dir + "/data", Run: dir + "/run"}, APIOnly: true, Caller: identify(os.Getpid())}
+		if err := errors.Join(l.create(dir+"/lease"), c.fill(l.Layout)); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		time.AfterFunc(c.serverNeeds, func() { l.file.Close() })
+		found, err := stopLeased(t.Context(), dir+"/lease", l.Layout.Data+c.other)
+		if found != c.found || err != nil || time.Since(began) < c.serverNeeds {
+			t.Errorf("%s: found %t after %v, error %v", name, found, time.Since(began), err)
+		}
+		if data, leased := fspath.Exists(l.Layout.Data), fspath.Exists(dir+"/lease"); data != c.keepsData || leased != c.keepsData {
+			t.Errorf("%s: data directory %t, lease %t", name, data, leased)
 		}
 	}
 }
