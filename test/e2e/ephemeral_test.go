@@ -82,3 +82,28 @@ func TestUpAndDownDescribeAnEphemeralAPIServer(t *testing.T) {
 		}
 	}
 }
+
+func TestDownOfAnEphemeralClusterInAnUnusualState(t *testing.T) {
+	const up = `"$PROA" up --ephemeral --data-dir "$DATA" --kubeconfig "$DATA.kubeconfig"`
+	for name, c := range map[string]struct{ script, want string }{
+		"starting": {
+			up + ` & until [ -e "$DATA" ]; do kill -0 $!; done
+			timeout 25 "$PROA" down --data-dir "$DATA"; wait; test ! -e "$DATA"`,
+			"the ephemeral cluster is deleted",
+		},
+		"with a locked kubeconfig": {
+			up + ` --api-only; touch "$DATA.kubeconfig.lock"; "$PROA" down --data-dir "$DATA"`,
+			"still in a kubeconfig file",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			shell := exec.CommandContext(t.Context(), "sh", "-ec", c.script+"; exit")
+			shell.Env = append(os.Environ(), "PROA="+shared.Binary, "DATA="+filepath.Join(t.TempDir(), "data"))
+			shell.WaitDelay = time.Second
+			if out, err := shell.CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
+				t.Errorf("got %q, %v, want %q", out, err, c.want)
+			}
+		})
+	}
+}

@@ -62,7 +62,7 @@ func Begin(ctx context.Context, progress io.Writer, c config.Config, start func(
 // once the server has stopped.
 func beginServing(ctx context.Context, progress io.Writer, c *config.Config) (_ context.Context, end func() error, err error) {
 	if !needsLease(c.Plan) {
-		return ctx, func() error { return nil }, nil
+		return ctx, func() error { return nil }, dropAbandonedLease(leasePath(c.Layout), c.Layout.Data)
 	}
 	// Pipes to the caller break when it exits. With a SIGPIPE handler, writes to them fail instead of killing this
 	// process, so it can still delete the cluster.

@@ -63,32 +63,18 @@ func sweep(ctx context.Context, path string) error {
 	return nil
 }
 
-// StopEphemeral stops this user's ephemeral cluster in l, and returns once it is deleted. The server closes its control
-// socket before it deletes the cluster, so only the lease shows when that has finished. If l holds no such cluster,
-// StopEphemeral changes nothing and reports false.
-func StopEphemeral(ctx context.Context, l layout.Layout) (found bool, err error) {
-	if rootless.Inside() { // the process that runs this command there may hold the lease: see deleteRootless
-		return false, nil
-	}
-	return stopLeased(ctx, leasePath(l), l.Data)
-}
-
-func stopLeased(ctx context.Context, path, dataDir string) (found bool, err error) {
+// dropAbandonedLease removes a lease whose server was killed. A persistent server calls it for its data directory,
+// which would otherwise be deleted as the remains of the ephemeral cluster.
+func dropAbandonedLease(path, dataDir string) error {
 	l, err := openLease(path)
 	if err != nil {
-		return false, nil //nolint:nilerr // the cluster is not ephemeral, or is another user's
+		return nil //nolint:nilerr // there is no lease, or it is another user's
 	}
 	defer l.file.Close()
-	if l.Layout.Data != dataDir || l.isOutOfReach() {
-		return false, nil
+	if l.Layout.Data == dataDir && !l.Creator.isRunning() && filelock.TryLock(l.file) == nil {
+		return l.remove()
 	}
-	if own, err := isDisposable(l.Layout); err != nil || !own {
-		return false, err
-	}
-	if err := stopServer(ctx, l.Layout); err != nil {
-		return true, err
-	}
-	return true, l.takeOver(ctx)
+	return nil
 }
 
 // isOutOfReach reports whether the cluster's links and rules are in the host's network namespace, and this process is not.

@@ -84,6 +84,24 @@ func TestStoppingAnEphemeralCluster(t *testing.T) {
 	}
 }
 
+func TestAPersistentServerDropsOnlyAnAbandonedLease(t *testing.T) {
+	for _, abandoned := range []bool{true, false} {
+		dir := t.TempDir()
+		l := lease{Layout: layout.Layout{Data: dir + "/data", Run: dir + "/run"}, APIOnly: true}
+		if err := errors.Join(l.create(dir+"/lease"), markOnDisk(l.Layout)); err != nil {
+			t.Fatal(err)
+		}
+		if abandoned {
+			l.file.Close()
+		}
+		err := dropAbandonedLease(dir+"/lease", l.Layout.Data)
+		if data, leased := fspath.Exists(l.Layout.Data), fspath.Exists(dir+"/lease"); err != nil || !data || leased == abandoned {
+			t.Errorf("abandoned %t: data directory %t, lease %t, error %v", abandoned, data, leased, err)
+		}
+		l.file.Close()
+	}
+}
+
 func TestAReusedPathIsNotDisposable(t *testing.T) {
 	giveAway := func(t *testing.T, path string) error {
 		hosttest.NeedRoot(t)

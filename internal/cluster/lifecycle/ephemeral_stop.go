@@ -1,0 +1,61 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/proa-project/proa/internal/cluster/isolation/rootless"
+	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// StopEphemeral stops this user's ephemeral cluster in l, and returns once it is deleted. The server closes its control
+// socket before it deletes the cluster, so only the lease shows when that has finished. If l holds no such cluster,
+// StopEphemeral changes nothing and reports false.
+func StopEphemeral(ctx context.Context, l layout.Layout) (found bool, err error) {
+	if rootless.Inside() { // the process that runs this command there may hold the lease: see deleteRootless
+		return false, nil
+	}
+	return stopLeased(ctx, leasePath(l), l.Data)
+}
+
+func stopLeased(ctx context.Context, path, dataDir string) (found bool, err error) {
+	l, err := openLease(path)
+	if err != nil {
+		return false, nil //nolint:nilerr // the cluster is not ephemeral, or is another user's
+	}
+	defer l.file.Close()
+	if l.Layout.Data != dataDir || l.isOutOfReach() {
+		return false, nil
+	}
+	if own, err := isDisposable(l.Layout); err != nil || !own {
+		return false, err
+	}
+	if err := l.awaitServer(ctx); err != nil {
+		return true, err
+	}
+	if err := stopServer(ctx, l.Layout); err != nil {
+		return true, err
+	}
+	return true, l.takeOver(ctx)
+}
+
+// awaitServer waits while the cluster's creator may still start a server, which would miss an earlier request to stop.
+func (l *lease) awaitServer(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	client := control.Dial(l.Layout.Control())
+	for l.Creator.isRunning() && l.exists() {
+		if _, err := client.Status(ctx); !errors.Is(err, control.ErrNotRunning) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("wait for process %d, which creates the cluster: %w", l.Creator.PID, ctx.Err())
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return nil
+}
