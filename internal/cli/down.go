@@ -69,14 +69,12 @@ func (h onHost) down(cmd *cobra.Command, _ []string) error {
 }
 
 func downEphemeral(ctx context.Context, out, progress io.Writer, l layout.Layout) (done bool, err error) {
-	contexts, _ := userconfig.Files(l) // only for a second attempt to remove them, whose failure the user gets to see
 	err = withNotice(progress, "Stopping", func() (err error) {
-		done, err = lifecycle.StopEphemeral(ctx, l)
+		done, err = lifecycle.StopEphemeral(ctx, progress, l)
 		return err
 	})
 	if done && err == nil {
 		fmt.Fprintln(out, "stopped; the ephemeral cluster is deleted")
-		userconfig.RemoveContexts(ctx, out, progress, l, contexts)
 	}
 	return done, err
 }

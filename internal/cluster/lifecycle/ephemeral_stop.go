@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
+	"github.com/proa-project/proa/internal/cluster/access/userconfig"
 	"github.com/proa-project/proa/internal/cluster/isolation/rootless"
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -14,14 +16,14 @@ import (
 // StopEphemeral stops this user's ephemeral cluster in l, and returns once it is deleted. The server closes its control
 // socket before it deletes the cluster, so only the lease shows when that has finished. If l holds no such cluster,
 // StopEphemeral changes nothing and reports false.
-func StopEphemeral(ctx context.Context, l layout.Layout) (found bool, err error) {
-	if rootless.Inside() { // the process that runs this command there may hold the lease: see deleteRootless
+func StopEphemeral(ctx context.Context, progress io.Writer, l layout.Layout) (found bool, err error) {
+	if rootless.Inside() { // deleteRootless runs `proa down` here while it holds the lease, so waiting would deadlock
 		return false, nil
 	}
-	return stopLeased(ctx, leasePath(l), l.Data)
+	return stopLeased(ctx, progress, leasePath(l), l.Data)
 }
 
-func stopLeased(ctx context.Context, path, dataDir string) (found bool, err error) {
+func stopLeased(ctx context.Context, progress io.Writer, path, dataDir string) (found bool, err error) {
 	l, err := openLease(path)
 	if err != nil {
 		return false, nil //nolint:nilerr // the cluster is not ephemeral, or is another user's
@@ -36,13 +38,20 @@ func stopLeased(ctx context.Context, path, dataDir string) (found bool, err erro
 	if err := l.awaitServer(ctx); err != nil {
 		return true, err
 	}
+	contexts, _ := userconfig.Files(l.Layout) // the server may already be deleting this list
 	if err := stopServer(ctx, l.Layout); err != nil {
 		return true, err
 	}
-	return true, l.takeOver(ctx)
+	if err := l.takeOver(ctx); err != nil {
+		return true, err
+	}
+	// The server logs a failure to remove a context, but its log is deleted. Retry, so that the user sees the error.
+	userconfig.RemoveContexts(ctx, io.Discard, progress, l.Layout, contexts)
+	return true, nil
 }
 
-// awaitServer waits while the cluster's creator may still start a server, which would miss an earlier request to stop.
+// awaitServer waits until the server responds, its creator exits or the cluster is deleted. Before that, there may be no
+// server to stop yet.
 func (l *lease) awaitServer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()

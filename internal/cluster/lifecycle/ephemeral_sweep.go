@@ -57,7 +57,7 @@ func sweep(ctx context.Context, path string) error {
 	if l.isOutOfReach() {
 		return nil
 	}
-	if l.Caller.hasExited() || !l.Creator.isRunning() && filelock.TryLock(l.file) == nil {
+	if l.Caller.hasExited() || l.lockIfAbandoned() {
 		return l.takeOver(ctx)
 	}
 	return nil
@@ -71,10 +71,15 @@ func dropAbandonedLease(path, dataDir string) error {
 		return nil //nolint:nilerr // there is no lease, or it is another user's
 	}
 	defer l.file.Close()
-	if l.Layout.Data == dataDir && !l.Creator.isRunning() && filelock.TryLock(l.file) == nil {
+	if l.Layout.Data == dataDir && l.lockIfAbandoned() {
 		return l.remove()
 	}
 	return nil
+}
+
+// lockIfAbandoned locks the lease and reports true if both its creator and its server have exited.
+func (l *lease) lockIfAbandoned() bool {
+	return !l.Creator.isRunning() && filelock.TryLock(l.file) == nil
 }
 
 // isOutOfReach reports whether the cluster's links and rules are in the host's network namespace, and this process is not.
