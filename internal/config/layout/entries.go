@@ -84,9 +84,12 @@ var entries = []Entry{
 	{"snapshots/", Early | Shared, "[automatic snapshots](../guides/backup.md#automatic-snapshots)", "new ones are written"},
 	{"images/", Early | Dedicated, "images, with links into the [image cache](../guides/images.md#the-image-cache); writable " +
 		"layers; the [built-in registry](../guides/development.md)", "images are pulled again, or must be pushed again"},
-	{"pods/ node/ log/", Early | Dedicated, "emptyDir volumes, this host's state, logs", "they are recreated, and containers that had already run start again"},
+	{"pods/ node/ log/", Early | Dedicated, "emptyDir volumes; this host's state and " +
+		"[private host paths](../guides/local-nodes.md#private-host-paths); logs",
+		"they are recreated empty, and containers that had already run start again"},
 	{"plugins/ plugins_registry/", Dedicated, "sockets and mounts of CSI and DRA drivers", "restart the drivers"},
-	{"replaced/ replaced.[0-9]*/", Early, "what restores have [set aside](../guides/backup.md#undoing-a-restore)", "they cannot be undone"},
+	{"replaced/ replaced.[0-9]*/", Early, "what restores have [set aside](../guides/backup.md#undoing-a-restore)",
+		"those restores cannot be undone"},
 	{"restore.unfinished/ restore.ready/", Early, "a restore in progress", "repeat the restore"},
 	{"bin/ sockets/", Early, "helper binaries; the run directory of a rootless cluster", rewritten},
 	{"run service.env", Early, "a link to the run directory; the systemd service's environment", rewritten},

@@ -19,7 +19,7 @@ func TestGeneratedFilesAreUpToDate(t *testing.T) {
 		author, saved := "proa", ""
 		if e.Has(Generated) {
 			author = "you or proa"
-		} else if e.Has(Input) {
+		} else if e.Has(Input) && e.Patterns != reusableName { // proa writes that marker
 			author = "you"
 		}
 		if e.Has(Saved | Rebuilt) {
