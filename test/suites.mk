@@ -162,7 +162,7 @@ clients:
 		VERSION=$(VERSION) hack/client.sh $$platform bin/$$platform/proa$$(go env GOEXE) && \
 		VERSION=$(VERSION) hack/client.sh $$platform bin/$$platform/kubectl-why$$(go env GOEXE) kubectl-why && \
 		$(WORKSPACE) go vet -tags $(CLIENT_TAGS) ./cmd/{proa,kubectl-why} ./pkg/proatest ./internal/cli/{client,command} \
-			./internal/driver{,/daemon,/link} ./internal/kind{,/translate} || exit; \
+			./internal/driver{,/daemon} ./internal/cluster/handle{,/link} ./internal/kind{,/translate} || exit; \
 	done
 
 # The first release for the oldest client-go that pkg/go.mod allows, and the newest release that builds with our Go.

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -47,5 +48,25 @@ func TestTheTableListsEachSuiteAndAReleaseFitsItsBudget(t *testing.T) {
 	slices.Sort(targets)
 	if targets = slices.Compact(targets); !slices.Equal(listed, targets) {
 		t.Errorf("suites.txt lists %q,\nbut suites.mk has rules for %q", listed, targets)
+	}
+}
+
+// A moved package would otherwise break its suite unnoticed until that suite runs, which may be at a release.
+func TestThePackagesInTheMakefilesExist(t *testing.T) {
+	// A path may end in a brace expansion of the shell, as in ./internal/kind{,/translate}.
+	packagePath := regexp.MustCompile(`(\./(?:cmd|hack|internal|pkg|test)/[\w/-]*)(?:\{([\w/,-]+)\})?`)
+	for _, file := range []string{"Makefile", "test/suites.mk"} {
+		text, err := os.ReadFile("../../../" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, match := range packagePath.FindAllStringSubmatch(string(text), -1) {
+			for suffix := range strings.SplitSeq(match[2], ",") {
+				if _, err := os.Stat("../../../" + match[1] + suffix); err != nil {
+					t.Errorf("%s names %s, which does not exist", file, match[1]+suffix)
+				}
+			}
+		}
 	}
 }
