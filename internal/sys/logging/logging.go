@@ -16,6 +16,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/redact"
 )
 
+// debugVerbosity is the klog verbosity with PROA_DEBUG. From 3 on, the API server logs the URL of each request, which
+// for exec includes the command, and support bundles include the log.
+const debugVerbosity = "2"
+
 // SetUp configures slog and klog to write to standard error in one format. If the server runs in the background, they
 // also write to the file at path.
 func SetUp(path string) error {
@@ -26,6 +30,10 @@ func SetUp(path string) error {
 	level := slog.LevelInfo
 	if os.Getenv("PROA_DEBUG") != "" {
 		level = slog.LevelDebug
+		// klog drops a library's verbose entries before they reach the handler, unless its global verbosity allows them.
+		if err := new(klog.Level).Set(debugVerbosity); err != nil {
+			return fmt.Errorf("klog verbosity: %w", err)
+		}
 	}
 	handler := streamLog{slog.NewTextHandler(out, &slog.HandlerOptions{Level: level, ReplaceAttr: withoutSecrets})}
 	slog.SetDefault(slog.New(handler))
