@@ -52,10 +52,14 @@ type Failure struct {
 // Failure.Host and Failure.Proxy.
 type text struct{ cause, remedy string }
 
-const setProxy = "set it with `proa up --http-proxy URL`"
+const (
+	setProxy    = "set it with `proa up --http-proxy URL`"
+	checkOrLoad = "check the name, load a local build with `proa image load`"
+	reachOrLoad = "check the address, or load the image with `proa image load`"
+)
 
 var texts = map[Class]text{
-	Denied:            {"the image does not exist on HOST, or is private", "check the name, load a local build with `proa image import`, or provide credentials"},
+	Denied:            {"the image does not exist on HOST, or is private", checkOrLoad + ", or provide credentials"},
 	BadCredentials:    {"HOST rejected the credentials", "check the user name, and that the password or token has not expired"},
 	NotFound:          {"HOST has no such image or tag", "check the name and the tag"},
 	WrongPlatform:     {"the image is not built for this node's platform", "use a multi-platform tag, or a node with another architecture"},
@@ -67,7 +71,7 @@ var texts = map[Class]text{
 	ClientCertificate: {"HOST requires a valid client certificate", "set certFile and keyFile in registries.yaml"},
 	PlainHTTP:         {"HOST uses plain HTTP", "set plainHTTP for it in registries.yaml, or use http:// in the mirror's URL"},
 	DNS:               {"the DNS lookup of HOST failed", "check the name and the host's DNS servers; if the network requires a proxy, " + setProxy},
-	Connection:        {"cannot connect to HOST", "check the address, or load the image with `proa image import`; if the network requires a proxy, " + setProxy},
+	Connection:        {"cannot connect to HOST", reachOrLoad + "; if the network requires a proxy, " + setProxy},
 	ProxyConnection:   {"cannot connect to the proxy PROXY", "check that it is running, or change it with `proa up --http-proxy URL` (or none)"},
 	ProxyDenied:       {"the proxy PROXY denies access to HOST", "allow HOST in the proxy, or bypass it with `proa up --no-proxy HOST`"},
 	ProxyCredentials:  {"the proxy PROXY requires valid credentials", "put them into its URL in proxy.yaml, in the data directory"},

@@ -68,7 +68,8 @@ func (t pullAttempt) accessRemedy() string {
 		slices.Sort(are)
 		return "check the name; no pull secret matches it (" + strings.Join(slices.Compact(are), ", ") + ")"
 	}
-	return "check the name, load a local build with `proa image import`, or add a secret (kubectl create secret docker-registry) to the pod's imagePullSecrets"
+	return "check the name, load a local build with `proa image load`, " +
+		"or add a secret (kubectl create secret docker-registry) to the pod's imagePullSecrets"
 }
 
 func names(list []credential) string {

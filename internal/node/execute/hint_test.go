@@ -22,7 +22,10 @@ func TestPullHintMatchesErrorClass(t *testing.T) {
 		err  error
 		want string
 	}{
-		{pullAttempt{image: "ngnix"}, typed(pullerror.Denied, "docker.io"), "the image does not exist on docker.io, or is private: check the name, load a local build"},
+		{
+			pullAttempt{image: "ngnix"}, typed(pullerror.Denied, "docker.io"),
+			"the image does not exist on docker.io, or is private: check the name, load a local build with `proa image load`",
+		},
 		{pullAttempt{image: "r.example/a", secrets: []credential{{secret: "regcred", registry: "other.example"}}}, typed(pullerror.Denied, ""), "secret regcred is for other.example"},
 		{pullAttempt{image: "r.example/a", unreadable: []string{"regcred"}}, typed(pullerror.Denied, ""), "secret regcred cannot be read"},
 		{pullAttempt{image: "r.example/a", unreadable: []string{"a: run b"}}, typed(pullerror.Denied, ""), `secret "a: run b" cannot be read`},

@@ -39,7 +39,7 @@ func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 			return podlife.Outcome{ImageRef: resp.Image.Id}
 		case policy == v1.PullNever:
 			out := failed("ErrImageNeverPull", fmt.Errorf("Container image %q is not present with pull policy of Never", r.Action.Image))
-			out.Hint = "load it with `proa image import`, or set imagePullPolicy to IfNotPresent"
+			out.Hint = "load it with `proa image load`, or set imagePullPolicy to IfNotPresent"
 			if e.ImageAccess != nil && !e.ImageAccess.Exempts(name, true) {
 				out.Hint = "the node's imagePullCredentialsVerificationPolicy requires a pull even if the image is loaded: set imagePullPolicy to IfNotPresent"
 			}
