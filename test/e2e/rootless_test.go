@@ -35,11 +35,14 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := &ordinaryUser{T: t, name: fmt.Sprintf("proa%d", os.Getpid()), home: filepath.Join(dir, "home")}
+	// The name is the test's own, so that an account that an earlier test could not delete does not fail this one.
+	name := "proa" + strings.TrimPrefix(filepath.Base(dir), "proa-user-")
+	u := &ordinaryUser{T: t, name: name, home: filepath.Join(dir, "home")}
 	u.cgroups = cluster.Delegate(u.name, u.name)
 	t.Cleanup(func() {
 		u.root(u.cgroups.Kill)
-		u.root(fmt.Sprintf("userdel %s; rm -rf --one-file-system %s", u.name, dir))
+		u.root("userdel " + u.name)
+		u.root("rm -rf --one-file-system " + dir)
 		u.root(u.cgroups.Remove)
 	})
 	u.root(fmt.Sprintf("chmod 755 %s && useradd --create-home --home-dir %s --shell /bin/sh %s && cp -r %s %[1]s/bin", dir, u.home, u.name, filepath.Dir(shared.Binary)))
