@@ -1,5 +1,4 @@
-// The reference node's binaries, apart from the kubelet. Shared dependencies have the versions
-// of proa's go.mod, so that the two share the build cache.
+// The reference node's binaries, apart from the kubelet.
 module github.com/proa-project/proa/test/cmd/conformance/comparepods/reference
 
 go 1.26.6

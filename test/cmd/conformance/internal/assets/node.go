@@ -24,7 +24,7 @@ type Node struct {
 	Images  string // OCI layout
 }
 
-// referenceTags leave out what the comparison does not use. They include proa's tags, to share its build cache.
+// referenceTags leave out what the comparison does not use.
 const referenceTags = "kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo,seccomp,no_btrfs,no_devmapper,no_zfs,no_rdt,nri_no_wasm,runc_nocriu,urfave_cli_no_docs"
 
 // referenceLink links statically, as runc's releases and the keeper are. A seccomp profile can allow only the system calls
