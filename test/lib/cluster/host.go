@@ -99,17 +99,32 @@ func (h *Host) PowerOff() error {
 	if h.NAT != NoNAT {
 		disconnect += fmt.Sprintf("; nft delete table ip %s; ip addr flush dev br0 label br0:%[1]s", h.Name)
 	}
-	err := errors.Join(h.lab.Shell(disconnect), h.init.release())
+	nodes, err := h.nodes()
+	err = errors.Join(err, h.lab.Shell(disconnect), h.init.release())
 	h.init = nil
-	return errors.Join(err, h.removeCgroups())
+
+	// All hosts share the cgroup tree, so a node's cgroups would outlive its host.
+	for _, l := range nodes {
+		err = errors.Join(err, cgroup.ReleaseStandard("/sys/fs/cgroup", l.Cgroup(), removeCgroup), removeCgroup(l.Cgroup()))
+	}
+	return err
 }
 
-func (h *Host) removeCgroups() error {
-	l, err := layout.For(h.Data())
+// nodes identifies the host's default node, and all others that have a runtime directory. The host must be on.
+func (h *Host) nodes() ([]layout.Layout, error) {
+	standard, err := layout.For(h.Data())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return errors.Join(cgroup.ReleaseStandard("/sys/fs/cgroup", l.Cgroup(), removeCgroup), removeCgroup(l.Cgroup()))
+
+	nodes := []layout.Layout{standard}
+	entries, _ := os.ReadDir(h.init.proc("root") + layout.RunDir) // missing if proa has not run
+	for _, entry := range entries {
+		if entry.IsDir() {
+			nodes = append(nodes, layout.Layout{ID: entry.Name()})
+		}
+	}
+	return nodes, nil
 }
 
 func removeCgroup(name string) error {
