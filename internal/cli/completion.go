@@ -51,9 +51,6 @@ func (h onHost) completionCluster(ctx context.Context, cmd *cobra.Command) (_ *c
 	if command.Has(cmd, command.TakesObject) {
 		return h.Why.Open(h.whyConnector(ctx, cmd))
 	}
-	if command.Has(cmd, command.TakesPod) {
-		return h.openForPod(ctx, cmd)
-	}
 	cluster, err := openAccess(ctx, h.find, h.Kubeconfig)
 	return cluster, cmp.Or(h.Namespace, metav1.NamespaceDefault), err
 }

@@ -37,18 +37,15 @@ func checkWhyFollowsTheEnvironment(t *testing.T, extension string) {
 	t.Setenv("PROA_CLUSTER", "")
 
 	empty := t.TempDir()
-	for line, want := range map[string]string{
-		"why pod web":                                "shop/web not found",
-		"why pod web -n other":                       "other/web not found",
-		"why pod web --data-dir " + empty:            "proa is not running in " + empty + ": start it with",
-		"timeline web --kubeconfig " + file:          "shop/web not found",
-		"timeline web -n other --kubeconfig " + file: "other/web not found",
+	for flags, want := range map[string]string{
+		"": "shop/web not found", "-n other": "other/web not found",
+		"--data-dir " + empty: "proa is not running in " + empty + ": start it with",
 	} {
 		root := newRoot(Servers{})
 		root.SetErr(io.Discard)
-		root.SetArgs(strings.Fields(line))
+		root.SetArgs(strings.Fields("why pod web " + flags))
 		if err := root.ExecuteContext(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%q: got %v, want %s", line, err, want)
+			t.Errorf("%q: got %v, want %s", flags, err, want)
 		}
 	}
 }

@@ -48,8 +48,7 @@ var actions = map[string]action{
 	"kubectl": (*cluster).kubectl, "kubeconfig": (*cluster).printKubeconfig,
 	"keys rotate": (*cluster).keys, "keys retire": (*cluster).keys,
 	"image load": (*cluster).loadImages, "image pull": (*cluster).pullImage,
-	"why": (*cluster).why, "timeline": (*cluster).why,
-	"ui": (*cluster).ui, "doctor": (*cluster).doctor, "support-bundle": (*cluster).supportBundle,
+	"why": (*cluster).why, "ui": (*cluster).ui, "doctor": (*cluster).doctor, "support-bundle": (*cluster).supportBundle,
 	"recover": (*cluster).unsupported, "token create": (*cluster).unsupported,
 	forwarderCommand: (*cluster).forward, exposeCommand: (*cluster).expose,
 }

@@ -43,7 +43,7 @@ UTF-8 locale, the chart is drawn in ASCII.`,
 		Args:        cobra.ExactArgs(1),
 	}
 	f := cmd.Flags()
-	f.StringVarP(&t.Namespace, "namespace", "n", "", "namespace of the pod, if not the context's")
+	f.StringVarP(&t.Namespace, "namespace", "n", "default", "namespace of the pod")
 	f.BoolVarP(&t.All, "all", "a", false, "list every recorded step, not only the first and last ones")
 	f.IntVar(&t.Width, "width", 0, "chart width in columns (default: the terminal's width)")
 	t.kubeconfigFlag(cmd)
