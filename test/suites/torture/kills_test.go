@@ -12,6 +12,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // TestKills kills the server, the keeper or both at random moments while clients write and pods end.
@@ -38,6 +40,7 @@ func TestKillsInStartsAndDeletions(t *testing.T) {
 	r := newRandom(t)
 	v := start(t, newCluster(t))
 	pods, dir := v.client.CoreV1().Pods("default"), t.TempDir()
+	ofTheNode := layout.Layout{Data: v.Data}.DNSSnapshot() // lies among the pods' files, but exists without any pod
 	rounds := 3
 	if long {
 		rounds = 100
@@ -63,6 +66,7 @@ func TestKillsInStartsAndDeletions(t *testing.T) {
 		for _, pattern := range v.pathsOfPods() {
 			v.until("nothing is left at "+pattern, func() bool {
 				left, err := filepath.Glob(pattern)
+				left = slices.DeleteFunc(left, func(path string) bool { return path == ofTheNode })
 				return err == nil && len(left) == 0
 			})
 		}
