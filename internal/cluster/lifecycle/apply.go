@@ -105,7 +105,17 @@ func (s *managedServer) changesFor(c config.Config, wanted persist.Command) sett
 	if wanted.Name == "agent" { // for an agent, omitted flags keep their current values
 		flags = s.command.Flags.With(flags)
 	}
-	return settings.Changes(s.command.Flags, recordedSettings(c.Layout), flags)
+	changes := settings.Changes(s.command.Flags, recordedSettings(c.Layout), flags)
+
+	// After another server has reset a setting, this one warns of its own unused file until it loses the flag.
+	started, _ := persist.ParseCommand(c.Layout, s.args)
+	for name, value := range c.Requested {
+		setting, _ := settings.Lookup(name)
+		if setting.NamesFile() && len(value) == 0 && started.Flags.Has(name) {
+			changes[name] = nil
+		}
+	}
+	return changes
 }
 
 // replace restarts the server with new arguments. If that fails, it restarts the server with the previous arguments.

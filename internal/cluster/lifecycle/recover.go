@@ -107,9 +107,19 @@ func isReady(s join.Sighting) bool { return s.Ready }
 func argumentsOf(ctx context.Context, pid int, l layout.Layout) ([]string, error) {
 	if dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)); dir == "/" {
 		if args := process.Arguments(pid); isServer(args) {
-			return args[1:], nil
+			return withClusterSettings(l, args[1:]), nil
 		}
 	}
 	current, err := Settings(ctx, l)
 	return persist.Command{Name: "server", Flags: current.Only(settings.Saved.Has)}.Arguments(l), err
+}
+
+// withClusterSettings updates a server's arguments with the settings that other servers have changed since its start.
+func withClusterSettings(l layout.Layout, args []string) []string {
+	command, ok := persist.ParseCommand(l, args)
+	if !ok {
+		return args
+	}
+	command.Flags = persist.WithOverrides(l, command.Flags)
+	return command.Arguments(l)
 }
