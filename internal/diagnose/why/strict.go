@@ -4,70 +4,101 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"path"
 	"slices"
-	"strings"
 
+	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/diagnose/why/explain"
 	"github.com/proa-project/proa/internal/kube/fidelity"
 	"github.com/proa-project/proa/internal/sys/printable"
+	"github.com/proa-project/proa/internal/sys/redact"
 )
 
 // Strict returns an error if a difference from Kubernetes has occurred that except does not name, or if the user cannot
-// read the events that would show one. A question about a namespace or the cluster includes objects that are gone.
+// read the events that would show one. It adds each cause of that error to the result as a warning. A question about a
+// namespace or the cluster includes objects that are gone.
 func Strict(ctx context.Context, cluster *connect.Cluster, query Query, result Result, except []string) error {
 	if err := cluster.RequireAPI(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout(cluster))
 	defer cancel()
-	scope := result.namespace()
-	events, err := cluster.API.CoreV1().Events(scope).List(ctx, metav1.ListOptions{FieldSelector: "reason=" + fidelity.Reason})
+	return strict(ctx, cluster.API.CoreV1().Events(result.namespace()), query, result, except)
+}
+
+func strict(ctx context.Context, client corev1.EventInterface, query Query, result Result, except []string) error {
+	defer func() { explain.Sort(result.Findings()) }()
+
+	events, err := client.List(ctx, metav1.ListOptions{FieldSelector: "reason=" + fidelity.Reason})
 	if err != nil {
+		result.AddNotes([]explain.Finding{{
+			Object: explain.Ref{Kind: "Event", Name: fidelity.Reason}, Reason: "Unreadable", Severity: explain.Warning,
+			What: "cannot be listed, so differences from Kubernetes are unknown", Because: describe(err),
+		}})
 		return fmt.Errorf("check for differences from Kubernetes: %w", err)
 	}
 
-	found := map[fidelity.Difference]string{} // with a line if the result does not show it
-	for _, e := range events.Items {
-		if o := e.InvolvedObject; len(query.Args) == 0 && (scope == "" || o.Namespace == scope) {
-			found[fidelity.Of(e.Message)] = "  " + printable.Line(fmt.Sprintf("%s %s: %s", o.Kind, path.Join(o.Namespace, o.Name), e.Message))
+	var past []explain.Finding
+	if len(query.Args) == 0 {
+		past = pastDifferences(events.Items, result, except)
+		result.AddNotes(past)
+	}
+
+	names := sets.New[string]()
+	findings := result.Findings()
+	for i, f := range findings {
+		if name := string(fidelity.Of(f.Because)); f.Reason == fidelity.Reason && !slices.Contains(except, name) {
+			findings[i].Severity = explain.Warning
+			names.Insert(printable.Word(name))
 		}
 	}
-	for _, f := range result.Findings() {
-		if f.Reason == fidelity.Reason {
-			found[fidelity.Of(f.Because)] = ""
-		}
-	}
-	for _, name := range except {
-		delete(found, fidelity.Difference(name))
-	}
-	return differencesError(found, scope)
+	return differencesError(sets.List(names), len(past) > 0, result.namespace())
 }
 
-func differencesError(found map[fidelity.Difference]string, scope string) error {
-	var names, past []string
-	for _, d := range slices.Sorted(maps.Keys(found)) {
-		names = append(names, printable.Word(string(d)))
-		if found[d] != "" {
-			past = append(past, found[d])
+// pastDifferences returns a note for each difference that only the events show, because its objects are gone.
+func pastDifferences(events []v1.Event, result Result, except []string) (notes []explain.Finding) {
+	skipped := sets.New(except...)
+	for _, f := range result.Findings() {
+		if f.Reason == fidelity.Reason {
+			skipped.Insert(string(fidelity.Of(f.Because)))
 		}
 	}
+
+	scope := result.namespace()
+	for _, e := range events {
+		o := e.InvolvedObject
+		difference := fidelity.Of(e.Message)
+		if skipped.Has(string(difference)) || (scope != "" && o.Namespace != scope) {
+			continue
+		}
+		skipped.Insert(string(difference))
+		notes = append(notes, explain.Finding{
+			Object: explain.Ref{Group: o.GroupVersionKind().Group, Kind: o.Kind, Namespace: o.Namespace, Name: o.Name},
+			Reason: fidelity.Reason, Severity: explain.Info,
+			What:    "would have behaved differently on Kubernetes (" + printable.Word(string(difference)) + ")",
+			Because: e.Message, Remedy: difference.Remedy(),
+		})
+	}
+	return redact.Copy(notes)
+}
+
+func differencesError(names []string, past bool, scope string) error {
 	if len(names) == 0 {
 		return nil
 	}
 
 	text := "this works only on proa: " + explain.Enumerate(names)
-	if len(past) > 0 {
+	if past {
 		where := "-A"
 		if scope != "" {
 			where = "-n " + scope
 		}
-		text += fmt.Sprintf("\n%s\nAfter a fix, forget what has happened with `kubectl delete events %s --field-selector reason=%s`",
-			strings.Join(past, "\n"), where, fidelity.Reason)
+		text += fmt.Sprintf("\nAfter a fix, forget what has happened with `kubectl delete events %s --field-selector reason=%s`",
+			where, fidelity.Reason)
 	}
 	return errors.New(text)
 }
