@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -22,7 +23,6 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/services"
 	"github.com/proa-project/proa/internal/controlplane/controllers/volumes"
 	"github.com/proa-project/proa/internal/controlplane/controllers/workloads"
-	"github.com/proa-project/proa/internal/kube/fidelity"
 	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
@@ -88,7 +88,7 @@ var constructors = []struct {
 	create  func(deps) (*reconcile.Loop, error)
 }{
 	{"namespace-controller", func(d deps) (*reconcile.Loop, error) {
-		differences := d.events.Recorder(fidelity.Component, d.Manager.CoreV1()) // its own account may not create events
+		differences := d.Manager.CoreV1().Events(metav1.NamespaceDefault) // its own account may not create events
 		return objects.NewNamespaceController(d.Client, d.Metadata, d.Storage, d.Informers, d.Clock, differences)
 	}},
 	{"service-account-controller", func(d deps) (*reconcile.Loop, error) {

@@ -14,9 +14,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	listers "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
@@ -48,12 +48,12 @@ type namespaceController struct {
 	loop     *reconcile.Loop
 
 	discovery   *sharedDiscovery
-	differences record.EventRecorder
+	differences corev1.EventInterface // of the namespace "default"
 }
 
 // NewNamespaceController returns a controller that watches namespaces.
 func NewNamespaceController(client kubernetes.Interface, objects metadata.Interface, storage NamespaceStorage, factory informer.Factory,
-	clock clock.PassiveClock, differences record.EventRecorder,
+	clock clock.PassiveClock, differences corev1.EventInterface,
 ) (*reconcile.Loop, error) {
 	c := &namespaceController{client: client, metadata: objects, storage: storage, clock: clock, differences: differences}
 	namespaces := informer.Namespaces(factory)

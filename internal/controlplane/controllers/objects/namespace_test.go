@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	listers "k8s.io/client-go/listers/core/v1"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/kube/fake"
+	"github.com/proa-project/proa/internal/kube/fidelity"
 )
 
 func TestTheContentOfARecreatedNamespaceIsKept(t *testing.T) {
@@ -62,6 +64,46 @@ func TestEventsAreNotDeletedBeforeTheirWarningsAreKept(t *testing.T) {
 	}
 	if _, err := objects.Resource(events).Namespace("ns").Get(t.Context(), "e", metav1.GetOptions{}); err != nil {
 		t.Errorf("the event is gone: %v", err)
+	}
+}
+
+func TestEventsAreDeletedOnceTheirWarningsAreStoredOrDenied(t *testing.T) {
+	scheme := metadatafake.NewTestScheme()
+	if err := metav1.AddMetaToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	meta := metav1.ObjectMeta{Namespace: "ns", Name: "e", UID: "1"}
+	events := v1.SchemeGroupVersion.WithResource("events")
+	for name, c := range map[string]struct {
+		failure error
+		copies  int
+		deleted bool
+	}{
+		"stored":      {copies: 1, deleted: true},
+		"unavailable": {failure: apierrors.NewServiceUnavailable("restarting")},
+		"over quota":  {failure: apierrors.NewForbidden(events.GroupResource(), "e", errors.New("quota")), deleted: true},
+	} {
+		objects := metadatafake.NewSimpleMetadataClient(scheme,
+			&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Event"}, ObjectMeta: meta})
+		client := fake.NewClientset(&v1.Event{ObjectMeta: meta, Reason: fidelity.Reason, Message: fidelity.VolumeUpdate.Message("volume v")})
+		client.PrependReactor("create", "events", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return c.failure != nil, nil, c.failure
+		})
+		kept := client.CoreV1().Events(metav1.NamespaceDefault)
+		deleter := namespaceController{client: client, metadata: objects, clock: clock.RealClock{}, differences: kept}
+
+		_, failure := deleter.deleteAll(t.Context(), "ns", events)
+		_, err := objects.Resource(events).Namespace("ns").Get(t.Context(), "e", metav1.GetOptions{})
+		if deleted := apierrors.IsNotFound(err); deleted != c.deleted {
+			t.Errorf("%s: deleted is %t, want %t; deleteAll returned %v", name, deleted, c.deleted, failure)
+		}
+
+		if err := deleter.keepDifferences(t.Context(), "ns"); (err == nil) != c.deleted {
+			t.Errorf("%s: a retry returned %v, want the first result, %v", name, err, failure)
+		}
+		if list, err := kept.List(t.Context(), metav1.ListOptions{}); err != nil || len(list.Items) != c.copies {
+			t.Errorf("%s: got %v, %v, want %d copies", name, list, err, c.copies)
+		}
 	}
 }
 
