@@ -33,6 +33,7 @@ const (
 
 // Apply applies all YAML and JSON manifests in fsys with server-side apply, and waits until any CRDs among them are
 // served. CRDs and namespaces are applied first. Namespaced objects default to the test's namespace.
+// It does not run kustomize, and skips kustomization files.
 func (c *Cluster) Apply(fsys fs.FS) {
 	c.t.Helper()
 	objects, err := readManifests(fsys)
@@ -67,7 +68,7 @@ func readManifests(fsys fs.FS) ([]*unstructured.Unstructured, error) {
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
-			if object.GetKind() == "" {
+			if object.GetKind() == "" || object.GroupVersionKind().Group == "kustomize.config.k8s.io" {
 				continue // only comments, or not a manifest
 			}
 			objects = append(objects, object)
