@@ -13,15 +13,17 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/workqueue"
 )
 
 func main() {
 	useFixed := flag.Bool("fixed", false, "run the corrected steps")
 	flag.Parse()
-	config, err := rest.InClusterConfig()
+	// In a pod, there is no kubeconfig, and this falls back to the service account.
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil).ClientConfig()
 	if err != nil {
 		log.Fatal(err)
 	}
