@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"net/netip"
+	"os"
 	"path"
 	"path/filepath"
 	"reflect"
@@ -127,7 +128,12 @@ func (t *translator) served(key, minor string) string {
 	return replacement.String()
 }
 
-const installCA = "install the CA on the host, or mount it elsewhere and set the registry's tls.ca_file in containerdConfigPatches"
+const (
+	installCA    = "install the CA on the host, or mount it elsewhere and set the registry's tls.ca_file in containerdConfigPatches"
+	generatedCA  = "use the CA that proa generates"
+	generatedKey = "use the key that proa generates, whose public part is at /openid/v1/jwks"
+	patchKubelet = "use a KubeletConfiguration patch"
+)
 
 // stateDirs are mounted to put a node's state on a faster or larger disk.
 var stateDirs = []string{"/var/lib/etcd", "/var/lib/containerd", "/var/lib/kubelet"}
@@ -140,9 +146,28 @@ var unreadPaths = map[string]string{
 	"/etc/containerd/config.toml":      "set mirrors in containerdConfigPatches",
 	"/etc/cni":                         "use the built-in network, or `proa up --cni-conf-dir`",
 	"/etc/kubernetes/manifests":        "mount the manifests elsewhere, and set staticPodPath in a KubeletConfiguration patch",
-	"/etc/kubernetes/pki/ca.crt":       "use the CA that proa generates",
+	"/etc/kubernetes/pki/ca.crt":       generatedCA,
 	"/etc/ssl/certs":                   installCA,
 	"/var/local-path-provisioner":      "mount the directory elsewhere, and create a PersistentVolume with that hostPath",
+
+	"/etc/kubernetes/pki/ca.key": generatedCA,
+	"/etc/kubernetes/pki/sa.key": generatedKey,
+	"/etc/kubernetes/pki/sa.pub": generatedKey,
+
+	"/etc/default/kubelet":                     patchKubelet,
+	"/var/lib/kubelet/config.yaml":             patchKubelet,
+	"/var/lib/kubelet/kubeadm-flags.env":       patchKubelet,
+	"/etc/systemd/system/kubelet.service.d":    patchKubelet,
+	"/etc/systemd/system/containerd.service.d": "use containerdConfigPatches, or set proxy variables for `kind create cluster`",
+}
+
+// provides reports whether a mount is at or below a path of the node, or is the directory of a file with that path.
+func provides(mount nodespec.Mount, nodePath string) bool {
+	if mount.Node != path.Dir(nodePath) {
+		return strings.HasPrefix(mount.Node+"/", nodePath+"/")
+	}
+	info, err := os.Stat(filepath.Join(mount.Host, path.Base(nodePath)))
+	return err == nil && info.Mode().IsRegular()
 }
 
 func (t *translator) addMounts(n *node) {
@@ -160,8 +185,8 @@ func (t *translator) addMounts(n *node) {
 			t.note("%s is ignored: proa keeps the contents of %s in its data directory", key, mount.Node)
 			continue
 		}
-		for unread, alternative := range unreadPaths {
-			if strings.HasPrefix(mount.Node+"/", unread+"/") {
+		for unread, alternative := range sorted(unreadPaths) {
+			if provides(mount, unread) {
 				t.reject(key, "proa's nodes do not use a mount at %s: %s", unread, alternative)
 			}
 		}

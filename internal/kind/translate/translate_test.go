@@ -306,6 +306,31 @@ func TestMountedHostsFilesAreCopiedWithTheFilesThatTheyName(t *testing.T) {
 	}
 }
 
+func TestMountsThatWouldConfigureTheNodeAreRejected(t *testing.T) {
+	dir := writeFiles(t, map[string]string{"file": "x", "own/sa.key": "x", "own/config.toml": "x", "other/dex.crt": "x"})
+	for _, c := range []struct {
+		host, node string
+		rejected   bool
+	}{
+		{"file", "/etc/kubernetes/pki/sa.key", true},
+		{"file", "/etc/kubernetes/pki/ca.key", true},
+		{"file", "/etc/default/kubelet", true},
+		{"file", "/var/lib/kubelet/config.yaml", true},
+		{"file", "/etc/systemd/system/kubelet.service.d/11-own.conf", true},
+		{"own", "/etc/kubernetes/pki", true},
+		{"own", "/etc/containerd", true},
+		{"other", "/etc/kubernetes/pki", false},
+		{"file", "/etc/kubernetes/pki/dex.crt", false},
+		{"file", "/var/lib/kubelet/config.json", false},
+	} {
+		mounts := []v1alpha4.Mount{{HostPath: c.host, ContainerPath: c.node}}
+		_, err := Translate(v1alpha4.Cluster{Nodes: []v1alpha4.Node{{ExtraMounts: mounts}}}, Options{Dir: dir})
+		if (err != nil) != c.rejected {
+			t.Errorf("%s at %s: got the error %v, want a rejection: %t", c.host, c.node, err, c.rejected)
+		}
+	}
+}
+
 func TestDirectoryOfPatches(t *testing.T) {
 	file := func(patches map[string]string) string {
 		return head + "nodes: [{extraMounts: [{hostPath: " + writeFiles(t, patches) + ", containerPath: /p}]}]\n" +
