@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/distribution/reference"
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/duration"
 
@@ -57,8 +59,27 @@ func (h onHost) imagePull(cmd *cobra.Command, args []string) error {
 		if err != nil {
 			return nil, withRemedy(err)
 		}
-		return []string{img.Ref()}, nil
+		return []string{pulledRef(img, args[0])}, nil
 	})
+}
+
+// pulledRef returns the image's digest reference in the repository that the user has named. The node may have the same
+// image from other repositories.
+func pulledRef(img images.Image, name string) string {
+	named, err := reference.ParseDockerRef(name)
+	if err != nil {
+		return img.Ref()
+	}
+
+	if slices.Contains(img.Digests, named.String()) {
+		return named.String()
+	}
+	for _, ref := range img.Digests {
+		if strings.HasPrefix(ref, named.Name()+"@") {
+			return ref
+		}
+	}
+	return img.Ref()
 }
 
 func (h onHost) imageList(cmd *cobra.Command, _ []string) error {

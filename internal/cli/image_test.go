@@ -20,6 +20,22 @@ import (
 	"github.com/proa-project/proa/internal/sys/hosttest"
 )
 
+func TestPullPrintsTheRequestedRepository(t *testing.T) {
+	one, two := "@sha256:"+strings.Repeat("1", 64), "@sha256:"+strings.Repeat("2", 64)
+	img := images.Image{Digests: []string{
+		"docker.io/library/nginx-copy" + one, "docker.io/library/nginx" + one, "docker.io/library/nginx" + two, "localhost:5000/web" + one,
+	}}
+	for name, want := range map[string]string{
+		"nginx:1.29":         "docker.io/library/nginx" + one,
+		"nginx" + two:        "docker.io/library/nginx" + two,
+		"localhost:5000/web": "localhost:5000/web" + one,
+	} {
+		if got := pulledRef(img, name); got != want {
+			t.Errorf("a pull of %s prints %s, want %s", name, got, want)
+		}
+	}
+}
+
 func TestPrintImages(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var out bytes.Buffer
