@@ -54,6 +54,7 @@ type addon struct {
 	entry    entry
 	revision int64     // of entry
 	changed  time.Time // when this server first saw the entry's generation
+	warned   int       // the last generation that was logged as too large to copy
 
 	next                                 time.Time // when the entry is next applied
 	readErr, syncErr, applyErr, pruneErr error     // of the last attempts

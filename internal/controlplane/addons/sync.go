@@ -139,8 +139,20 @@ func (d *Directory) syncAll(ctx context.Context, now time.Time) error {
 		if a.syncErr = err; errors.Is(err, etcdrecord.ErrConflict) {
 			a.syncErr = nil // the next scan compares again
 		}
+		d.warnIfOmitted(a)
 	}
 	return d.saveBases()
+}
+
+// warnIfOmitted logs once per version that the servers do not share a file. That is not a Failure, because the servers
+// that have the file apply it.
+func (d *Directory) warnIfOmitted(a *addon) {
+	if !a.entry.Omitted || a.warned == a.entry.Generation || d.Alone() {
+		return
+	}
+	a.warned = a.entry.Generation
+	d.Log.Warn("A manifest is too large to copy between servers; split it, or copy it to each server yourself",
+		"file", filepath.Join(d.Dir, a.name))
 }
 
 // hasLostAll reports whether the user had files, and none is left.

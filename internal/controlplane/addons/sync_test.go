@@ -144,9 +144,18 @@ func TestServersShareOneVersionOfEachAddon(t *testing.T) {
 		padding.WriteString("# " + rand.Text() + rand.Text() + "\n")
 	}
 	f.write(0, "large.yaml", padding.String()+configMap("large", "x"))
-	f.scan(0, 1)
+	var log strings.Builder
+	for _, server := range f.servers {
+		server.Log = slog.New(slog.NewTextHandler(&log, nil))
+	}
+	f.scan(0, 1, 0, 1)
 	f.expect("large", "x")
 	f.expectFile(1, "large.yaml", "")
+	for i := range 2 {
+		if warnings := strings.Count(log.String(), f.path(i, "large.yaml")); warnings != 1 {
+			t.Errorf("server %d logged the file that is not copied %d times, want once:\n%s", i, warnings, &log)
+		}
+	}
 }
 
 func TestAFileIsReplacedOnlyByItsSuccessor(t *testing.T) {
