@@ -115,6 +115,15 @@ func (s *system) certifyHost(internal []netip.Addr) {
 	}
 }
 
+// nodeIPProblem returns an error if the host has lost its --node-ip.
+func (s *system) nodeIPProblem() error {
+	self, _ := s.node.nodes.Get(s.cluster.Node) // nil if the Node has been deleted
+	if self == nil {
+		return nil
+	}
+	return nodenet.CheckNodeIP(s.config.NodeIP, self)
+}
+
 // checkBindAddress returns an error if --bind-address cannot work on this host.
 func (s *system) checkBindAddress() error {
 	joined := s.cluster.Server != "" || s.cluster.Joined != "" || s.cluster.EtcdPort != 0

@@ -34,6 +34,9 @@ func (s *system) status() control.Status {
 		if err == nil && s.role.hasNode() {
 			err = s.podRange().Limit(s.node.nodes)
 		}
+		if err == nil && s.role.hasNode() {
+			err = s.nodeIPProblem()
+		}
 		if err == nil && s.role.runsContainers() {
 			err = s.network.get().Problem()
 		}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/sys/advice"
+	"github.com/proa-project/proa/internal/sys/hostnet"
 )
 
 // choicePause is the least time between two choices of the InternalIPs, each of which reads all Nodes.
@@ -178,6 +180,16 @@ func (n *Network) UsableAddresses() []netip.Addr {
 		addrs = append(addrs, a.Addr)
 	}
 	return addrs
+}
+
+// CheckNodeIP returns an error if the host has lost its --node-ip, which the node keeps as its InternalIP. An address
+// that the host never had, such as a NAT's, is not an InternalIP.
+func CheckNodeIP(nodeIP netip.Addr, self *v1.Node) error {
+	if !slices.Contains(nodemeta.Addresses(self, v1.NodeInternalIP), nodeIP) || hostnet.IsLocal(nodeIP) {
+		return nil
+	}
+	return advice.Errorf("the InternalIP %s is no longer an address of this host: set another --node-ip, or run %s",
+		nodeIP, advice.Run("up --reset=node-ip"))
 }
 
 func containsAll(all, some []netip.Addr) bool {

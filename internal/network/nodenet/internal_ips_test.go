@@ -52,6 +52,24 @@ func TestChoiceOfInternalIPs(t *testing.T) {
 	}
 }
 
+func TestLostNodeIPIsReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodeIP, internalIP string
+		lost               bool
+	}{
+		"the host has the address":  {"127.0.0.1", "127.0.0.1", false},
+		"the host has lost it":      {"203.0.113.9", "203.0.113.9", true},
+		"the address is of the NAT": {"203.0.113.9", "10.42.0.1", false},
+		"the flag is not set":       {"", "203.0.113.9", false},
+	} {
+		nodeIP, _ := netip.ParseAddr(c.nodeIP)
+		self := &v1.Node{Status: v1.NodeStatus{Addresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: c.internalIP}}}}
+		if err := CheckNodeIP(nodeIP, self); (err != nil) != c.lost {
+			t.Errorf("%s: got %v, want an error: %v", name, err, c.lost)
+		}
+	}
+}
+
 func TestWhenOnlyTheTunnelsMayBeUsed(t *testing.T) {
 	for name, c := range map[string]struct {
 		node, key, value string
