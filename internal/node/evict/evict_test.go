@@ -242,15 +242,31 @@ func TestParse(t *testing.T) {
 		"switched off":            {in: Options{Hard: m{"memory.available": "0%"}}, want: nil},
 		"soft": {in: Options{Hard: m{"memory.available": "1"}, Soft: m{"memory.available": "2"}, SoftGrace: m{"memory.available": "1m30s"}, MinReclaim: m{"memory.available": "10%"}},
 			want: []string{"memory.available<1 +100", "memory.available<2 for 1m30s +100"}},
+		"no grace period": {
+			in:   Options{Hard: m{"pid.available": "7"}, Soft: m{"memory.available": "2"}, SoftGrace: m{"memory.available": "0s"}},
+			want: []string{"memory.available<2", "pid.available<7"},
+		},
+		"unused grace period": {
+			in:   Options{Hard: m{"pid.available": "7"}, SoftGrace: m{"pid.available": "1m"}},
+			want: []string{"pid.available<7"},
+		},
+		"containerfs": {
+			in: Options{
+				Hard: m{"pid.available": "7", "containerfs.available": "5%"}, MinReclaim: m{"containerfs.available": "1"},
+				Soft: m{"containerfs.inodesFree": "9"}, SoftGrace: m{"containerfs.inodesFree": "1m"},
+			},
+			want: []string{"pid.available<7"},
+		},
 		"wrong": {
 			in: Options{Hard: m{"memory.free": "1", "memory.available": "lots", "pid.available": "101%"}, Soft: m{"nodefs.available": "1"},
-				SoftGrace: m{"pid.available": "1m"}, MinReclaim: m{"nodefs.available": "-1"}},
+				SoftGrace: m{"pid.available": "-1m", "pid.free": "1m"}, MinReclaim: m{"nodefs.available": "-1"}},
 			errors: []string{
 				`evictionHard[memory.available]: Invalid value: "lots": must be a quantity like 100Mi, or a percentage like 10%`,
 				`evictionHard[memory.free]: Unsupported value: "memory.free"`,
 				`evictionHard[pid.available]: Invalid value: "101%": must be between 0% and 100%`,
 				`evictionSoftGracePeriod[nodefs.available]: Required value: required for a soft threshold`,
-				`evictionSoftGracePeriod[pid.available]: Invalid value: "1m": there is no evictionSoft threshold for this signal`,
+				`evictionSoftGracePeriod[pid.available]: Invalid value: "-1m": must be a duration like 1m30s, not negative`,
+				`evictionSoftGracePeriod[pid.free]: Unsupported value: "pid.free"`,
 				`evictionMinimumReclaim[nodefs.available]: Invalid value: "-1": must not be negative`,
 			},
 		},

@@ -31,29 +31,28 @@ func Parse(w Options) ([]Threshold, field.ErrorList) {
 	if len(w.Hard) == 0 || w.KeepDefaults {
 		out = slices.DeleteFunc(DefaultThresholds(w.SeparateImageFS), func(t Threshold) bool { return w.Hard[string(t.Signal)] != "" })
 	}
-	add := func(at *field.Path, configured map[string]string, grace map[string]string) {
+
+	grace, invalid := parseGraces(w.SoftGrace)
+	add := func(at *field.Path, configured map[string]string, soft bool) {
 		for _, name := range slices.Sorted(maps.Keys(configured)) {
 			t, err := parseThreshold(at.Key(name), name, configured[name])
 			errs = append(errs, err...)
-			if t == nil || len(err) > 0 {
+			if t == nil || isIgnored(name) {
 				continue
 			}
-			if grace != nil {
-				if t.Grace, err = parseGrace(grace, name); len(err) > 0 {
-					errs = append(errs, err...)
-					continue
+			if soft {
+				if _, set := w.SoftGrace[name]; !set {
+					errs = append(errs, field.Required(field.NewPath("evictionSoftGracePeriod").Key(name), "required for a soft threshold"))
 				}
+				t.Soft = true
+				t.Grace = grace[name]
 			}
 			out = append(out, *t)
 		}
 	}
-	add(field.NewPath("evictionHard"), w.Hard, nil)
-	add(field.NewPath("evictionSoft"), w.Soft, orEmptyMap(w.SoftGrace))
-	for name := range w.SoftGrace {
-		if _, soft := w.Soft[name]; !soft {
-			errs = append(errs, field.Invalid(field.NewPath("evictionSoftGracePeriod").Key(name), w.SoftGrace[name], "there is no evictionSoft threshold for this signal"))
-		}
-	}
+	add(field.NewPath("evictionHard"), w.Hard, false)
+	add(field.NewPath("evictionSoft"), w.Soft, true)
+	errs = append(errs, invalid...)
 	errs = append(errs, addReclaim(out, w.MinReclaim)...)
 	slices.SortStableFunc(out, func(a, b Threshold) int {
 		return cmp.Or(cmp.Compare(signalOrder[a.Signal], signalOrder[b.Signal]), cmp.Compare(a.Grace, b.Grace))
@@ -61,17 +60,28 @@ func Parse(w Options) ([]Threshold, field.ErrorList) {
 	return out, errs
 }
 
-func orEmptyMap(m map[string]string) map[string]string {
-	if m == nil {
-		return map[string]string{}
+// isIgnored reports whether a signal is valid but has no effect. As in the kubelet, the thresholds of nodefs or imagefs
+// cover the containers' file system.
+func isIgnored(name string) bool {
+	return name == "containerfs.available" || name == "containerfs.inodesFree"
+}
+
+// Ignored returns the signals whose thresholds have no effect.
+func Ignored(thresholds map[string]string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(thresholds)), func(name string) bool { return !isIgnored(name) })
+}
+
+func checkSignal(at *field.Path, name string) field.ErrorList {
+	if _, known := signalResource[Signal(name)]; known || isIgnored(name) {
+		return nil
 	}
-	return m
+	return field.ErrorList{field.NotSupported(at, name, slices.Sorted(maps.Keys(signalResource)))}
 }
 
 // parseThreshold returns nil without an error for a threshold of 0% or 100%, which is disabled.
 func parseThreshold(at *field.Path, name, text string) (*Threshold, field.ErrorList) {
-	if _, known := signalResource[Signal(name)]; !known {
-		return nil, field.ErrorList{field.NotSupported(at, name, slices.Sorted(maps.Keys(signalResource)))}
+	if errs := checkSignal(at, name); errs != nil {
+		return nil, errs
 	}
 	if text == "0%" || text == "100%" {
 		return nil, nil
@@ -83,26 +93,25 @@ func parseThreshold(at *field.Path, name, text string) (*Threshold, field.ErrorL
 	return &Threshold{Signal: Signal(name), Amount: amount}, nil
 }
 
-func parseGrace(grace map[string]string, name string) (time.Duration, field.ErrorList) {
-	at := field.NewPath("evictionSoftGracePeriod").Key(name)
-	text, set := grace[name]
-	if !set {
-		return 0, field.ErrorList{field.Required(at, "required for a soft threshold")}
+// parseGraces returns the grace periods by signal. One without a soft threshold is valid, and unused.
+func parseGraces(configured map[string]string) (periods map[string]time.Duration, errs field.ErrorList) {
+	periods = map[string]time.Duration{}
+	for _, name := range slices.Sorted(maps.Keys(configured)) {
+		at := field.NewPath("evictionSoftGracePeriod").Key(name)
+		errs = append(errs, checkSignal(at, name)...)
+		d, err := time.ParseDuration(configured[name])
+		if err != nil || d < 0 {
+			errs = append(errs, field.Invalid(at, configured[name], "must be a duration like 1m30s, not negative"))
+		}
+		periods[name] = d
 	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, field.ErrorList{field.Invalid(at, text, "must be a duration above zero, like 1m30s")}
-	}
-	return d, nil
+	return periods, errs
 }
 
 func addReclaim(thresholds []Threshold, configured map[string]string) (errs field.ErrorList) {
 	for _, name := range slices.Sorted(maps.Keys(configured)) {
 		at := field.NewPath("evictionMinimumReclaim").Key(name)
-		if _, known := signalResource[Signal(name)]; !known {
-			errs = append(errs, field.NotSupported(at, name, slices.Sorted(maps.Keys(signalResource))))
-			continue
-		}
+		errs = append(errs, checkSignal(at, name)...)
 		amount, err := parseAmount(configured[name])
 		if err != nil {
 			errs = append(errs, field.Invalid(at, configured[name], err.Error()))

@@ -68,6 +68,9 @@ type Threshold struct {
 	Amount
 	// Grace is how long the signal must stay below the threshold before pods are evicted; 0 for a hard threshold.
 	Grace time.Duration
+	// Soft is true for a threshold of evictionSoft. With a Grace of 0 it evicts like a hard one, but it never reduces
+	// the node's allocatable resources.
+	Soft bool
 	// MinReclaim is the hysteresis: once met, the threshold stays met until Amount plus MinReclaim is available.
 	MinReclaim Amount
 }

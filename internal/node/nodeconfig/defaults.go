@@ -36,7 +36,7 @@ func (s *Settings) showDefaults(c *kubelet.KubeletConfiguration) {
 	if len(c.EvictionHard) == 0 {
 		c.EvictionHard = map[string]string{}
 		for _, t := range s.Eviction.Thresholds {
-			if t.Grace == 0 {
+			if !t.Soft {
 				c.EvictionHard[string(t.Signal)] = t.Amount.String()
 			}
 		}

@@ -58,7 +58,8 @@ func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err 
 		return nil, nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if name != "apiVersion" && name != "kind" && !slices.Contains(supportedFields, name) && !slices.Contains(fileOnlyFields, name) && !isEmpty(fields[name]) {
+		known := name == "apiVersion" || name == "kind" || slices.Contains(supportedFields, name) || slices.Contains(fileOnlyFields, name)
+		if !known && isSet(name, fields[name]) {
 			ignored = append(ignored, name)
 		}
 	}
@@ -88,6 +89,18 @@ func Override(c *kubelet.KubeletConfiguration, text string) error {
 	}
 	strict, err := kjson.UnmarshalStrict(raw, c)
 	return errors.Join(err, errors.Join(strict...))
+}
+
+// isSet reports whether a top-level field asks for something. False does, because many switches are on by default.
+func isSet(name string, value any) bool {
+	switch name {
+	case "failSwapOn", "failCgroupV1": // the node behaves as if they were false
+		return value == true
+	case "featureGates":
+		gates, _ := value.(map[string]any)
+		return len(gates) > 0
+	}
+	return value == false || !isEmpty(value)
 }
 
 // isEmpty reports whether a value is the same as an unset field. Such values cause no warning, because

@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/nodespec"
+	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/pullauth"
 	"github.com/proa-project/proa/internal/node/stats"
@@ -59,8 +60,10 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*Settings, error) {
 		if config, ignored, err = Parse(data); err != nil {
 			return nil, fmt.Errorf("node configuration %s: %w", path, err)
 		}
-		if config.StaticPodPath != "" && !filepath.IsAbs(config.StaticPodPath) { // relative to the config file, as in the kubelet
-			config.StaticPodPath = filepath.Join(filepath.Dir(path), config.StaticPodPath)
+		for _, p := range []*string{&config.StaticPodPath, config.ResolverConfig} {
+			if p != nil && *p != "" && !filepath.IsAbs(*p) { // relative to the config file, as in the kubelet
+				*p = filepath.Join(filepath.Dir(path), *p)
+			}
 		}
 		if len(ignored) > 0 {
 			log.Warn("Ignoring unsupported node settings", "file", path, "fields", strings.Join(ignored, ", "))
@@ -70,6 +73,9 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*Settings, error) {
 	s, err := NewSettings(*config, stats.DifferentFileSystems(l.Data, l.Images()))
 	if err = errors.Join(flags, err); err != nil {
 		return nil, fmt.Errorf("node configuration: %w", err)
+	}
+	if signals := append(evict.Ignored(config.EvictionHard), evict.Ignored(config.EvictionSoft)...); len(signals) > 0 {
+		log.Warn("Ignoring eviction thresholds; those of nodefs or imagefs apply", "signals", strings.Join(signals, ", "))
 	}
 	if s.Mounts, err = nodespec.ParseMounts(c.Mounts); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package nodeconfig
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
 	"github.com/proa-project/proa/internal/config/nodespec"
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/execute"
@@ -142,7 +144,7 @@ func (s *Settings) eviction(c *kubelet.KubeletConfiguration, separateImageFS boo
 	for i := range thresholds {
 		t := &thresholds[i]
 		switch {
-		case t.Grace > 0:
+		case t.Soft:
 		case t.Signal == evict.MemoryAvailable:
 			s.Register.Reserve.EvictionMemory = t.Amount
 		case t.Signal == evict.NodeFSAvailable:
@@ -187,10 +189,13 @@ func (s *Settings) logs(c *kubelet.KubeletConfiguration) (errs field.ErrorList) 
 	s.LogQueries = c.EnableSystemLogQuery != nil && *c.EnableSystemLogQuery
 	if text := c.ContainerLogMaxSize; text != "" {
 		q, err := resource.ParseQuantity(text)
-		if err != nil || q.Sign() <= 0 {
-			errs = append(errs, field.Invalid(field.NewPath("containerLogMaxSize"), text, "must be a quantity above zero, like 10Mi"))
+		if err != nil {
+			errs = append(errs, field.Invalid(field.NewPath("containerLogMaxSize"), text, "must be a quantity, like 10Mi"))
 		}
-		s.Logs.MaxSize = q.Value()
+		s.Logs.MaxSize = max(q.Value(), 1) // 0 would select the default
+		if q.Sign() < 0 {
+			s.Logs.MaxSize = math.MaxInt64 // the kubelet's way to turn rotation off
+		}
 	}
 	if n := c.ContainerLogMaxFiles; n != nil {
 		if *n < 2 {
@@ -244,25 +249,22 @@ func (s *Settings) limits(c *kubelet.KubeletConfiguration) (errs field.ErrorList
 func (s *Settings) shutdown(c *kubelet.KubeletConfiguration) (errs field.ErrorList) {
 	by := c.ShutdownGracePeriodByPodPriority
 	if len(by) == 0 {
-		s.Shutdown, errs = shutdown.Steps(c.ShutdownGracePeriod.Duration, c.ShutdownGracePeriodCriticalPods.Duration)
+		s.Shutdown, errs = shutdown.Steps(wholeSeconds(c.ShutdownGracePeriod), wholeSeconds(c.ShutdownGracePeriodCriticalPods))
 		return errs
 	}
 	at := field.NewPath("shutdownGracePeriodByPodPriority")
 	if c.ShutdownGracePeriod.Duration != 0 || c.ShutdownGracePeriodCriticalPods.Duration != 0 {
 		errs = append(errs, field.Forbidden(at, "may not be used together with shutdownGracePeriod or shutdownGracePeriodCriticalPods"))
 	}
-	seen := map[int32]bool{}
-	for i, step := range by {
-		if seen[step.Priority] {
-			errs = append(errs, field.Duplicate(at.Index(i).Child("priority"), step.Priority))
-		}
-		if step.ShutdownGracePeriodSeconds < 0 {
-			errs = append(errs, field.Invalid(at.Index(i).Child("shutdownGracePeriodSeconds"), step.ShutdownGracePeriodSeconds, "must not be negative"))
-		}
-		seen[step.Priority] = true
-		s.Shutdown = append(s.Shutdown, shutdown.Step{Priority: step.Priority, Grace: time.Duration(step.ShutdownGracePeriodSeconds) * time.Second})
+	for _, step := range by {
+		s.Shutdown = append(s.Shutdown, shutdown.Step{Priority: step.Priority, Grace: saturate.Seconds(max(step.ShutdownGracePeriodSeconds, 0))})
 	}
 	return errs
+}
+
+// wholeSeconds drops the fraction of a period, as the kubelet does. A period below one second is kept, to be rejected.
+func wholeSeconds(d metav1.Duration) time.Duration {
+	return cmp.Or(d.Truncate(time.Second), d.Duration)
 }
 
 func (s *Settings) register(c *kubelet.KubeletConfiguration) (errs field.ErrorList) {

@@ -41,9 +41,13 @@ cpuManagerReconcilePeriod: 0s
 authentication: {anonymous: {enabled: false}, webhook: {cacheTTL: 0s}, x509: {clientCAFile: ""}}
 memorySwap: {}
 rotateCertificates: true
+enableDebuggingHandlers: false
+failSwapOn: false
+featureGates: {ImageVolume: false}
 authorization: {mode: Webhook, webhook: {cacheAuthorizedTTL: 1s}}
 `))
-	if want := []string{"cgroupDriver", "rotateCertificates", "authorization.webhook"}; err != nil || !slices.Equal(ignored, want) {
+	want := []string{"cgroupDriver", "enableDebuggingHandlers", "featureGates", "rotateCertificates", "authorization.webhook"}
+	if err != nil || !slices.Equal(ignored, want) {
 		t.Errorf("ignored %v, %v, want %v", ignored, err, want)
 	}
 }
@@ -147,7 +151,7 @@ maxPods: -1
 containerLogMaxSize: big
 containerLogMaxFiles: 1
 crashLoopBackOff: {maxContainerRestartPeriod: 10m}
-shutdownGracePeriod: 1500ms
+shutdownGracePeriod: 500ms
 shutdownGracePeriodCriticalPods: 1h
 imageGCHighThresholdPercent: 80
 imageGCLowThresholdPercent: 90
@@ -168,7 +172,7 @@ userNamespaces: {idsPerPod: 70000}
 	for _, want := range []string{
 		`staticPodPath: Invalid value: "relative"`, `staticPodURL: Invalid value`, `port: Invalid value: 70000`, `maxPods: Invalid value: -1`,
 		`containerLogMaxSize: Invalid value: "big"`, `containerLogMaxFiles: Invalid value: 1`, `crashLoopBackOff.maxContainerRestartPeriod: Invalid value: "10m0s": must be between 1s and 300s`,
-		`shutdownGracePeriod: Invalid value: "1.5s"`, `shutdownGracePeriodCriticalPods: Invalid value: "1h0m0s": must not be more than`,
+		`shutdownGracePeriod: Invalid value: "500ms"`, `shutdownGracePeriodCriticalPods: Invalid value: "1h0m0s": must not be more than`,
 		`imageGCLowThresholdPercent: Invalid value: 90`, `imageMaximumGCAge: Invalid value: "1m0s"`, `systemReserved[gpu]: Unsupported value: "gpu"`,
 		`registerWithTaints[0].key: Invalid value: "a b"`, `registerWithTaints[0].effect: Unsupported value: "Never"`,
 		`evictionHard[memory.free]: Unsupported value`, `allowedUnsafeSysctls[0]: Invalid value: "vm.swappiness"`,
