@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"reflect"
 	"slices"
@@ -56,6 +57,11 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	if running != nil && parsed {
 		changes = running.changesFor(c, wanted)
 	}
+	if len(changes) == 0 && lostKubeconfig(ctx, c.Layout) {
+		if err := rewriteKubeconfig(ctx, progress, c.Layout, managed); err != nil {
+			return status, err
+		}
+	}
 	starts := len(changes) > 0 || host.Owner(c.Layout) == 0
 	if len(changes) > 0 {
 		status, err = running.replace(ctx, progress, c, args, changes)
@@ -74,14 +80,34 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	if running != nil && running.inUnit && c.NoService {
 		fmt.Fprintln(progress, datadir.Reader(c.Layout.Data).Sprintf("The server still runs as a systemd service. To apply --service=false, run %s first", advice.Run("down")))
 	}
-	if managed && slices.Contains(c.Addons, addons.None) {
-		awaitAddonRemoval(ctx, progress, c.Layout)
+	if managed && (slices.Contains(c.Addons, addons.None) || changes.Has("addons")) {
+		awaitAddons(ctx, progress, c.Layout, c.Addons)
 	}
 	reportDifference(progress, c.Layout, status, wanted.Flags)
 	if managed && parsed && c.Plan.Lifetime != plan.Ephemeral {
 		saveSettings(progress, c.Layout, wanted)
 	}
 	return status, nil
+}
+
+// lostKubeconfig reports whether the kubeconfig that a running server wrote when it started is gone.
+func lostKubeconfig(ctx context.Context, l layout.Layout) bool {
+	if _, err := os.Stat(l.Kubeconfig()); !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	status, err := control.Dial(l.Control()).Status(ctx)
+	return err == nil && status.Ready && status.Kubeconfig != "" // an agent has none
+}
+
+// rewriteKubeconfig restarts the server so that it writes its kubeconfig. If the user runs the server, it only warns.
+func rewriteKubeconfig(ctx context.Context, progress io.Writer, l layout.Layout, managed bool) error {
+	if !managed {
+		fmt.Fprintf(progress, "Warning: %s is missing. To write it again, restart the server where it was started\n", l.Kubeconfig())
+		return nil
+	}
+	fmt.Fprintf(progress, "Restarting the server to write %s again (pods keep running)\n", l.Kubeconfig())
+	_, err := Restart(ctx, progress, l)
+	return err
 }
 
 // Revert restarts the server with the previous value of one setting. It is used when a new value turns out not to work
@@ -106,6 +132,11 @@ func (s *managedServer) changesFor(c config.Config, wanted persist.Command) sett
 		flags = s.command.Flags.With(flags)
 	}
 	changes := settings.Changes(s.command.Flags, recordedSettings(c.Layout), flags)
+
+	// The server acts on --addons only when it starts, so having the flag does not mean that it is still in effect.
+	if names := c.Requested["addons"]; !hasAddons(c.Layout, names) {
+		changes["addons"] = names
+	}
 
 	// After another server has reset a setting, this one warns of its own unused file until it loses the flag.
 	started, _ := persist.ParseCommand(c.Layout, s.args)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/operation/service"
@@ -63,12 +64,21 @@ func recordedSettings(l layout.Layout) settings.Values {
 
 const addonTimeout = 30 * time.Second
 
-// awaitAddonRemoval waits until the server has removed the built-in addons. If the server were stopped before that, the
-// addons would remain installed.
-func awaitAddonRemoval(ctx context.Context, warnings io.Writer, l layout.Layout) {
-	for deadline := time.Now().Add(addonTimeout); len(addons.Installed(l.Addons())) > 0; time.Sleep(20 * time.Millisecond) {
+// hasAddons reports whether the installed built-in addons match a value of --addons. An empty value matches any.
+func hasAddons(l layout.Layout, names []string) bool {
+	installed := addons.Installed(l.Addons())
+	if slices.Contains(names, addons.None) {
+		return len(installed) == 0
+	}
+	return len(names) == 0 || slices.Equal(names, installed)
+}
+
+// awaitAddons waits until the server has installed or removed the built-in addons. If the server were stopped before
+// that, the change would be lost.
+func awaitAddons(ctx context.Context, warnings io.Writer, l layout.Layout, names []string) {
+	for deadline := time.Now().Add(addonTimeout); !hasAddons(l, names); time.Sleep(20 * time.Millisecond) {
 		if ctx.Err() != nil || time.Now().After(deadline) {
-			fmt.Fprintln(warnings, "Warning: the addons are not removed yet; the server's log has the reason")
+			fmt.Fprintln(warnings, "Warning: --addons is not in effect yet; the server's log has the reason")
 			return
 		}
 	}

@@ -36,7 +36,7 @@ func UseCluster(l layout.Layout) error {
 	return os.Setenv("KUBECONFIG", l.Kubeconfig())
 }
 
-// explainMissingKubeconfig distinguishes an agent, which never has one, from a server whose first start or join has not finished.
+// explainMissingKubeconfig distinguishes an agent, which never has one, from a server that has lost it or not yet written it.
 func explainMissingKubeconfig(l layout.Layout) error {
 	saved, err := config.ReadCluster(l.Cluster())
 	switch {
@@ -48,6 +48,8 @@ func explainMissingKubeconfig(l layout.Layout) error {
 		return fmt.Errorf("the node in %s has not finished joining %s: run this command on a server", l.Data, saved.Server)
 	case saved.Server != "":
 		return fmt.Errorf("%s is the data directory of an agent: run this command on a server", l.Data)
+	case fspath.Exists(l.Control()):
+		return fmt.Errorf("%s is missing; write it with: %s", l.Kubeconfig(), datadir.Reader(l.Data).Line(advice.Run("up")))
 	}
 	return fmt.Errorf("the cluster in %s has no kubeconfig until it starts; start it with: %s", l.Data, datadir.Reader(l.Data).Line(advice.Run("up")))
 }
