@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,8 +11,10 @@ import (
 	"github.com/proa-project/proa/internal/cli/command"
 	"github.com/proa-project/proa/internal/cluster/access/userconfig"
 	"github.com/proa-project/proa/internal/cluster/operation/localnode"
+	"github.com/proa-project/proa/internal/cluster/placement"
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/cluster/state/kubeconfig"
+	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
@@ -52,26 +53,48 @@ func (h onHost) tokenCreate(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	return createToken(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), config, server, h.TokenTTL, settings)
-}
-
-// createToken creates a join token and prints the join command. If server settings are given, the token joins a server;
-// otherwise it joins an agent.
-func createToken(ctx context.Context, out, notices io.Writer, config *rest.Config, server string, ttl time.Duration, settings []byte) error {
-	if ttl <= 0 {
-		return fmt.Errorf("--ttl %v: must be a positive duration, such as 24h", ttl)
-	}
-	ca, err := pki.ParsePEM(config.CAData)
-	if err != nil {
-		return fmt.Errorf("CA of the kubeconfig: %w", err)
-	}
-	token, err := join.CreateToken(ctx, config, ttl, settings)
+	joinCommand, err := createToken(cmd.Context(), config, server, h.TokenTTL, settings)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(notices, "On the other host, as root, within %s:\n\n", shortDuration(ttl))
-	fmt.Fprintf(out, "proa join --server %s --token %s --ca-hash %s\n", server, token, pki.CertHash(ca))
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s\n\n", joinNotice(placement.Existing(l).Plan, h.TokenTTL))
+	fmt.Fprintln(cmd.OutOrStdout(), joinCommand)
 	return nil
+}
+
+// joinNotice returns the text above the join command. A cluster that no host can join still gets the command, because
+// its token has other uses.
+func joinNotice(p plan.Plan, ttl time.Duration) string {
+	var kind string
+	switch {
+	case p.Placement == plan.UserNamespace:
+		kind = "a rootless"
+	case p.Origin == plan.Template:
+		kind = "a copied"
+	case p.Isolated:
+		kind = "an isolated"
+	default:
+		return fmt.Sprintf("On the other host, as root, within %s:", shortDuration(ttl))
+	}
+	return fmt.Sprintf("Warning: other hosts cannot join %s cluster; `proa node add` adds a node on this host.\n"+
+		"The token below is valid for %s, for other uses:", kind, shortDuration(ttl))
+}
+
+// createToken creates a join token and returns the join command. If server settings are given, the token joins a server;
+// otherwise it joins an agent.
+func createToken(ctx context.Context, config *rest.Config, server string, ttl time.Duration, settings []byte) (string, error) {
+	if ttl <= 0 {
+		return "", fmt.Errorf("--ttl %v: must be a positive duration, such as 24h", ttl)
+	}
+	ca, err := pki.ParsePEM(config.CAData)
+	if err != nil {
+		return "", fmt.Errorf("CA of the kubeconfig: %w", err)
+	}
+	token, err := join.CreateToken(ctx, config, ttl, settings)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("proa join --server %s --token %s --ca-hash %s", server, token, pki.CertHash(ca)), nil
 }
 
 // shortDuration formats whole hours as 24h instead of 24h0m0s.
