@@ -150,6 +150,29 @@ func TestEnvironmentOfService(t *testing.T) {
 	}
 }
 
+func TestAStartKeepsTheVariablesThatItDoesNotSet(t *testing.T) {
+	s := testService(t, t.TempDir())
+	const limit = `PROA_MEMORY_LIMIT="4Gi"` + "\n"
+	for _, step := range []struct{ name, value, token, want string }{
+		{"PROA_MEMORY_LIMIT", "4Gi", "", limit},
+		{"SSL_CERT_FILE", "/a\"\nb", "", limit + "SSL_CERT_FILE=\"/a\\\"\nb\"\n"},
+		{"SSL_CERT_FILE", "/c", "a.b", limit + "SSL_CERT_FILE=\"/c\"\nPROA_TOKEN=\"a.b\"\n"},
+		{"SSL_CERT_FILE", "", "", limit + "SSL_CERT_FILE=\"/c\"\n"},
+		{"GOMEMLIMIT", "3GiB", "", limit + "SSL_CERT_FILE=\"/c\"\nGOMEMLIMIT=\"3GiB\"\n"},
+	} {
+		for _, name := range forwardedVariables {
+			t.Setenv(name, "")
+		}
+		t.Setenv(step.name, step.value)
+		if err := s.writeEnvironment(step.token); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(s.layout.ServiceEnvironment()); string(got) != step.want {
+			t.Errorf("after %s=%q: got %q, %v; want %q", step.name, step.value, got, err, step.want)
+		}
+	}
+}
+
 // TestPackagedUnit: the unit that packages install is the one that `proa up` would write, so
 // that it need not write any. UPDATE=1 rewrites the file.
 func TestPackagedUnit(t *testing.T) {
