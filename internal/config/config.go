@@ -47,8 +47,8 @@ func (c Config) IsLocalNode() bool { return c.Owner.Data != "" }
 // belong to the host's persistent cluster.
 func (c Config) NodeSettings() Node {
 	node := c.Node
-	if c.Plan.Lifetime == plan.Ephemeral && node.ManifestPath == "" {
-		node.ManifestPath = filepath.Join(c.Layout.Data, "manifests")
+	if c.Plan.Lifetime == plan.Ephemeral {
+		node.DefaultManifestPath = filepath.Join(c.Layout.Data, "manifests")
 	}
 	return node
 }

@@ -172,6 +172,7 @@ type Node struct {
 	Name                      string // name of a new node; defaults to the hostname
 	ManifestPath, ManifestURL string
 	ManifestURLHeaders        []string // name:value
+	DefaultManifestPath       string   // has no flag; applies if neither ManifestPath nor the configuration has a path
 	MaxPods                   int
 	Observe                   bool     // record the failures of pods
 	Drills                    bool     // let administrators inject failures

@@ -107,9 +107,7 @@ func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
 	if err := Override(to, c.Kubelet); err != nil {
 		errs = append(errs, fmt.Errorf("kubelet settings: %w", err))
 	}
-	if c.ManifestPath != "" {
-		to.StaticPodPath = c.ManifestPath
-	}
+	to.StaticPodPath = cmp.Or(c.ManifestPath, to.StaticPodPath, c.DefaultManifestPath)
 	if c.ManifestURL != "" {
 		to.StaticPodURL = c.ManifestURL
 	}

@@ -1,6 +1,9 @@
 package nodeconfig
 
 import (
+	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/shutdown"
 )
@@ -198,5 +204,32 @@ func TestOverridesCannotLimitTheHostsCgroups(t *testing.T) {
 	err := Override(&kubelet.KubeletConfiguration{}, "{systemReservedCgroup: /system.slice}")
 	if err == nil || !strings.Contains(err.Error(), "kubelet.yaml") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestStaticPodPathOfAnEphemeralCluster(t *testing.T) {
+	l := layout.Layout{Data: t.TempDir()}
+	for _, tc := range []struct {
+		file string
+		node config.Node
+		want string
+	}{
+		{want: filepath.Join(l.Data, "manifests")},
+		{file: "staticPodPath: /file", want: "/file"},
+		{node: config.Node{Kubelet: `{"staticPodPath": "/inline"}`}, want: "/inline"},
+		{file: "staticPodPath: /file", node: config.Node{ManifestPath: "/flag"}, want: "/flag"},
+	} {
+		if err := os.WriteFile(l.Kubelet(), []byte(head+tc.file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := config.Config{Layout: l, Plan: plan.Plan{Lifetime: plan.Ephemeral}}
+		c.Node = tc.node
+		s, err := Load(c.NodeSettings(), l, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.Static.Path != tc.want {
+			t.Errorf("static pods are read from %s, want %s", s.Static.Path, tc.want)
+		}
 	}
 }
