@@ -117,6 +117,11 @@ if [ ${#missing[@]} -gt 0 ]; then
   done
 fi
 
+if [[ " $* " = *" test "* && ! -d /proc/sys/net/bridge ]]; then
+  # The tests of pods on a bridge need the module. The host's own bridges stay unfiltered.
+  { modprobe br_netfilter && sysctl -qw net.bridge.bridge-nf-call-{ip,ip6,arp}tables=0; } || say "could not load br_netfilter"
+fi
+
 # from_conda NAME PROGRAM PACKAGE… installs packages of conda-forge in bin/NAME, unless the program is there.
 from_conda() {
   local prefix

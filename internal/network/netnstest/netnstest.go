@@ -73,3 +73,12 @@ func away(f func() error) error {
 	}
 	return err
 }
+
+// NeedBridgeFilter declares that the test needs the kernel module br_netfilter.
+func NeedBridgeFilter(t testing.TB) {
+	t.Helper()
+	hosttest.Need(t, "br_netfilter")
+	if _, err := os.Stat("/proc/sys/net/bridge"); err != nil {
+		t.Fatal("this test needs `modprobe br_netfilter`; -short skips it")
+	}
+}

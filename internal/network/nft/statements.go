@@ -178,6 +178,18 @@ func Established() Statement {
 	return Statement{"ct state established,related", flags(&expr.Ct{Key: expr.CtKeySTATE, Register: firstRegister}, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)}
 }
 
+// NeighborDiscovery matches IPv6 neighbor solicitations and advertisements. Their hop limit of 255 proves that they
+// were not routed (RFC 4861), because the kernel decrements it before the forward hook.
+func NeighborDiscovery() Statement {
+	const solicitation, advertisement, hopLimitOffset = 135, 136, 7
+	return Statement{"icmpv6 type 135-136 ip6 hoplimit 255", append(Protocol.Is(unix.IPPROTO_ICMPV6).Exprs,
+		&expr.Payload{DestRegister: firstRegister, Base: expr.PayloadBaseTransportHeader, Len: 1},
+		&expr.Range{Op: expr.CmpOpEq, Register: firstRegister, FromData: []byte{solicitation}, ToData: []byte{advertisement}},
+		&expr.Payload{DestRegister: firstRegister, Base: expr.PayloadBaseNetworkHeader, Offset: hopLimitOffset, Len: 1},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: []byte{255}},
+	)}
+}
+
 // InStates matches packets whose conntrack state is one of the bits, such as expr.CtStateBitNEW.
 func InStates(bits uint32) Statement {
 	return Statement{fmt.Sprintf("ct state & %#x != 0", bits), flags(&expr.Ct{Key: expr.CtKeySTATE, Register: firstRegister}, bits)}

@@ -73,14 +73,19 @@ func baseChains(f *nft.Family) []nft.Chain {
 	hook := func(number *nftables.ChainHook, offset nftables.ChainPriority) *nft.Hook {
 		return &nft.Hook{Type: nftables.ChainTypeFilter, Number: *number, Priority: *nftables.ChainPriorityFilter + offset}
 	}
-	established := nft.Rule{nft.Established(), nft.Accept.Do()}
+	exempt := []nft.Rule{{nft.Established(), nft.Accept.Do()}}
+	if f == nft.IPv6 { // allowed connections need it on the links of CNI plugins, as they need ARP with IPv4
+		exempt = append(exempt, nft.Rule{nft.NeighborDiscovery(), nft.Accept.Do()})
+	}
+	rules := func(own ...nft.Rule) []nft.Rule { return slices.Concat(exempt, own) }
+
 	hairpin := nft.Rule{nft.InSet(selfSet, f.Saddr(), f.Daddr()), nft.Accept.Do()} // a pod reaching itself through its Service
 	bySource := nft.Rule{nft.VerdictMap(string(egress)+podMap, f.Saddr())}
 	byDestination := nft.Rule{nft.VerdictMap(string(ingress)+podMap, f.Daddr())}
 	return []nft.Chain{
-		{Name: string(egress), Hook: hook(nftables.ChainHookForward, 0), Rules: []nft.Rule{established, hairpin, bySource}},
-		{Name: string(ingress), Hook: hook(nftables.ChainHookForward, 1), Rules: []nft.Rule{established, hairpin, byDestination}},
-		{Name: "egress_to_node", Hook: hook(nftables.ChainHookInput, 0), Rules: []nft.Rule{established, bySource}},
+		{Name: string(egress), Hook: hook(nftables.ChainHookForward, 0), Rules: rules(hairpin, bySource)},
+		{Name: string(ingress), Hook: hook(nftables.ChainHookForward, 1), Rules: rules(hairpin, byDestination)},
+		{Name: "egress_to_node", Hook: hook(nftables.ChainHookInput, 0), Rules: rules(bySource)},
 	}
 }
 
