@@ -66,7 +66,9 @@ func (n PodNetwork) attach(ctx context.Context, r cri.AttachRequest) ([]netip.Ad
 	}
 	switch {
 	case n.ByPlugins:
-		return n.Plugins.Attach(ctx, cniPod(r))
+		addrs, err := n.Plugins.Attach(ctx, cniPod(r))
+		n.BuiltIn.FilterBridges(addrs...)
+		return addrs, err
 	case n.Chain == nil:
 		return n.BuiltIn.Attach(ctx, r.SandboxID, r.NetNS, ports)
 	}

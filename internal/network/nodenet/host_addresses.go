@@ -91,6 +91,7 @@ func (n *Network) followHostAddresses(ctx context.Context, announce func(annotat
 		case <-time.After(addressPeriod):
 		}
 
+		n.Pods.FilterBridges()
 		if err := n.updateLinks(); err != nil {
 			n.cfg.Log.Warn("The packet filter does not know the host's current links", "err", err)
 		}

@@ -146,6 +146,12 @@ func (n *Network) resolvers() (all []policy.Resolver) {
 
 // StartPolicies starts enforcing NetworkPolicies, including for the pods that a previous run attached.
 func (n *Network) StartPolicies(ctx context.Context, components *errgroup.Group, attached []policy.Attachment) {
+	var addrs []netip.Addr
+	for _, pod := range attached {
+		addrs = append(addrs, pod.Addrs...)
+	}
+	n.Pods.FilterBridges(addrs...)
+
 	n.Policies.Restore(attached)
 	n.cfg.SafeMode.Go(ctx, components, safemode.NetworkPolicy, n.Policies.Run)
 }

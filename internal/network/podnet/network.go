@@ -82,7 +82,8 @@ type HostPort struct {
 // Network is the running network of a node. Its methods are safe for
 // concurrent use.
 type Network struct {
-	config Config
+	config  Config
+	bridges podBridges
 
 	mu    sync.Mutex // guards the fields below; not held during kernel calls
 	ipams []*ipam    // one per subnet
@@ -139,6 +140,7 @@ func New(config Config) (*Network, error) {
 		return nil, fmt.Errorf("network: %w", err)
 	}
 	n := &Network{config: config, subnets: config.Subnets, links: config.Links, locks: map[string]*sync.Mutex{}}
+	n.bridges.indexes = map[int]bool{}
 	for _, s := range config.Subnets {
 		n.ipams = append(n.ipams, newIPAM(s.Pods))
 	}

@@ -64,14 +64,14 @@ func removeRoutingRules(nodeLink string) error {
 	return nil
 }
 
-// Problem returns an error, with a suggested fix, if routes of other software divert traffic for the cluster's CIDRs.
-// The rest of the cluster keeps working despite such an error.
+// Problem returns an error, with a suggested fix, if routes of other software divert traffic for the cluster's CIDRs,
+// or if a bridge bypasses the packet filter. The rest of the cluster keeps working despite such an error.
 func (n *Network) Problem() error {
 	used, err := netdump.Routes(n.config.hasIPv6())
 	if err != nil {
 		return err
 	}
-	var problems []error
+	problems := []error{n.filterBridges(bridgeSysctls, nil)}
 	for _, s := range n.current().Subnets {
 		ranges := s.allRanges()
 		if n.config.ForeignPods {
