@@ -84,3 +84,21 @@ func TestOnlyThePodsBridgesAreFiltered(t *testing.T) {
 	run(t, a.path, "ip link del outer")
 	within(t, a.path, a.network.Problem)
 }
+
+func TestALeftoverOfCNIPluginsNeedsNoPurge(t *testing.T) {
+	a, _ := newHostPair(t, 1500)
+	for name, kind := range map[string]string{"cni0": "bridge", "mynet": "bridge", "flannel.1": "vxlan id 1 dstport 4789"} {
+		run(t, a.path, "ip link add %s up type %s", name, kind)
+		for _, gateway := range gatewaysOf(a.network) {
+			run(t, a.path, "ip addr add %s dev %s", gateway, name)
+		}
+		if advice := followAdvice(t, a); strings.Contains(advice, "purge") || strings.Count(advice, "ip link del") != 1 {
+			t.Errorf("got %q, want only the advice to delete %s", advice, name)
+		}
+	}
+
+	addBridge(t, a.path, "cni0", gatewaysOf(a.network)...) // in use, for example by k3s
+	if err := netnstest.Inside(a.path, a.network.Problem); err == nil || strings.Contains(err.Error(), "ip link del") {
+		t.Errorf("a bridge with pods: got %v, want a problem without the advice to delete it", err)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
+	"strings"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -78,10 +80,43 @@ func (n *Network) Problem() error {
 			ranges = cidrs.Ranges{Service: s.Service}.Services() // check only the Service CIDR, because CNI plugins manage the pod routes
 		}
 		for _, own := range ranges {
+			if err := n.leftoverLink(own, used); err != nil {
+				return err // it would be reported again for the other IP family
+			}
 			problems = append(problems, n.overlappedRange(own, used), divertedRange(own))
 		}
 	}
 	return errors.Join(problems...)
+}
+
+var (
+	// pluginLink matches the links other than bridges that CNI plugins leave on a host.
+	pluginLink = regexp.MustCompile(`^(flannel[.-].*|vxlan.*\.calico|cilium_host)$`)
+	// engineBridge matches the bridges of container engines and hypervisors, which would create them again.
+	engineBridge = regexp.MustCompile(`^(docker|br-|(cni-)?podman|(vir|lx[cd]|incus)br)`)
+)
+
+// leftoverLink returns an error if a link that CNI plugins seem to have left has a route inside the range.
+func (n *Network) leftoverLink(own netip.Prefix, used []netdump.Route) error {
+	if n.config.ForeignPods {
+		return nil
+	}
+	for _, u := range othersRoutes(n.config.ClusterID, used) {
+		if u.Inside(own) && (pluginLink.MatchString(u.Link) || isUnusedBridge(u.Link)) {
+			return fmt.Errorf("the link %[1]s, probably left by a CNI plugin, has a route to %[2]s, inside the cluster's range %[3]s: "+
+				"unless other software uses it, delete it with `ip link del %[1]s`", u.Link, u.To, own)
+		}
+	}
+	return nil
+}
+
+func isUnusedBridge(name string) bool {
+	link, err := netlink.LinkByName(name)
+	if err != nil || link.Type() != "bridge" || engineBridge.MatchString(name) || strings.HasPrefix(name, nodeLinkPrefix) {
+		return false
+	}
+	ports, err := portsOf(link.Attrs().Index)
+	return err == nil && len(ports) == 0
 }
 
 func (n *Network) overlappedRange(own netip.Prefix, used []netdump.Route) error {
