@@ -50,7 +50,8 @@ func (t *translator) containerd(c v1alpha4.Cluster) {
 	for i, text := range c.ContainerdConfigPatches {
 		t.containerdTable("", t.parseTOML(fmt.Sprintf("containerdConfigPatches[%d]", i), text))
 	}
-	t.copyHostsDir(defaultHostsDir)
+	t.readHostsDir(defaultHostsDir)
+	t.copyHostDirs()
 }
 
 // Containerd returns the registries.yaml for the config.toml of the node on which it runs, and a Cluster that has the
@@ -139,7 +140,7 @@ func (t *translator) configPath(dirs []string) {
 	}
 	found := false
 	for _, dir := range dirs {
-		found = t.copyHostsDir(dir) || found
+		found = t.readHostsDir(dir) || found
 	}
 	if !found && len(dirs) > 0 {
 		t.note("%s is not in extraMounts, so it sets no mirrors; registries on the host's localhost need none", dirs[0])
@@ -153,7 +154,7 @@ func (t *translator) registryField(host string, f field) {
 		if t.inNodeImage {
 			return f.text()
 		}
-		return t.hostFile(f)
+		return t.registryFile(f)
 	}
 	if _, isTable := f.value.(map[string]any); isTable {
 		for _, entry := range t.entries(f) {

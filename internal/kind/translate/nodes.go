@@ -34,10 +34,15 @@ type node struct {
 	source  v1alpha4.Node
 	mounts  nodespec.Mounts
 	patched map[string]any // the fields of the KubeletConfiguration that its directory of patches sets
+
+	hostDirs map[string]hostDir // by registry
 }
 
 func newNode() *node {
-	return &node{Node: nodespec.Node{Labels: map[string]string{}, Kubelet: map[string]any{}}, patched: map[string]any{}}
+	return &node{
+		Node:    nodespec.Node{Labels: map[string]string{}, Kubelet: map[string]any{}},
+		patched: map[string]any{}, hostDirs: map[string]hostDir{},
+	}
 }
 
 func (t *translator) addNodes(all []v1alpha4.Node) error {

@@ -69,8 +69,6 @@ type translator struct {
 	unserved []string
 	problems []string
 
-	copiedHosts []string // the registries whose directories have been copied
-
 	inNodeImage bool             // the input is the file that the real kind has generated
 	nodeIPs     []string         // only then
 	hostsDirs   []string         // likewise

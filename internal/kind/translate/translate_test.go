@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -303,6 +304,42 @@ func TestMountedHostsFilesAreCopiedWithTheFilesThatTheyName(t *testing.T) {
 	}
 	if got := c.Registries["*"].HostsFiles; !maps.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAWorkersRegistryFilesApplyOrAreNamed(t *testing.T) {
+	dir := writeFiles(t, map[string]string{
+		"first/r.test/hosts.toml": "a", "first/ca.pem": "a",
+		"same/r.test/hosts.toml": "a", "same/ca.pem": "a",
+		"other/r.test/hosts.toml": "b", "other/ca.pem": "b", "other/w.test/hosts.toml": "w",
+	})
+	nodeWith := func(role v1alpha4.NodeRole, from string) v1alpha4.Node {
+		return v1alpha4.Node{Role: role, ExtraMounts: []v1alpha4.Mount{{HostPath: from, ContainerPath: defaultHostsDir}}}
+	}
+	c, err := Translate(v1alpha4.Cluster{
+		Nodes: []v1alpha4.Node{
+			nodeWith(v1alpha4.WorkerRole, "other"), nodeWith(v1alpha4.ControlPlaneRole, "first"),
+			nodeWith(v1alpha4.WorkerRole, "first"), nodeWith(v1alpha4.WorkerRole, "same"), {Role: v1alpha4.WorkerRole},
+		},
+		ContainerdConfigPatches: []string{
+			"[plugins.'io.containerd.grpc.v1.cri'.registry.configs.'c.test'.tls]\nca_file = '" + defaultHostsDir + "/ca.pem'",
+		},
+	}, Options{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := map[string]string{"r.test/hosts.toml": "a", "w.test/hosts.toml": "w"}
+	if got := c.Registries["*"].HostsFiles; !maps.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	var notes []string
+	for _, name := range []string{"ca.pem", "r.test"} {
+		notes = append(notes, "nodes[0].extraMounts: "+defaultHostsDir+"/"+name+
+			" is ignored: all nodes share their registry settings, and use those of nodes[1]")
+	}
+	if !slices.Equal(c.Notes, notes) {
+		t.Errorf("got the notes %q, want %q", c.Notes, notes)
 	}
 }
 
