@@ -276,7 +276,7 @@ func withFallback(f Action, exist bool) Action {
 func (c *compiler) external(p *v1.ServicePort, f Action) map[Frontend]Action {
 	frontends := map[Frontend]Action{}
 	add := func(at Frontend) {
-		if err := c.node.Protected.check(at); err == nil {
+		if err := c.node.checkExternal(at); err == nil {
 			frontends[at] = f
 		} else if c.Rejected == nil {
 			c.Rejected = fmt.Errorf("an address of the Service is ignored: %w", err)

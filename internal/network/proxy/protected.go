@@ -86,6 +86,14 @@ func (p Protected) isUnassigned(a netip.Addr) bool {
 	return p.isPodAddress(a) && !p.Hosts[a] && !slices.ContainsFunc(p.OfNodes, func(pods netip.Prefix) bool { return pods.Contains(a) })
 }
 
+// checkExternal is Protected.check, extended to the addresses of this node's host, which no Node needs to list.
+func (n Node) checkExternal(at Frontend) error {
+	if slices.Contains(n.HostAddresses, at.Addr) {
+		at.Kind = LoadBalancerPort
+	}
+	return n.Protected.check(at)
+}
+
 // check returns an error if an external frontend would capture a protected address or port.
 func (p Protected) check(at Frontend) error {
 	onHost := at.Kind != OneAddress || p.Hosts[at.Addr]

@@ -23,6 +23,7 @@ func TestServicesCannotTakeProtectedAddresses(t *testing.T) {
 	server := &v1.Node{Status: v1.NodeStatus{Addresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: "10.42.0.1"}}}}
 	server.Annotations = map[string]string{"host": "192.0.2.9"}
 	node := here
+	node.HostAddresses = []netip.Addr{netip.MustParseAddr("203.0.113.2")}
 	node.Protected = protectedOf(Config{
 		Pods: []netip.Prefix{netip.MustParsePrefix("10.42.0.0/16")}, ReservedPorts: []uint16{10250, 30080}, APIServers: []netip.AddrPort{netip.MustParseAddrPort("198.51.100.1:443")},
 		HostAnnotation: "host",
@@ -31,15 +32,17 @@ func TestServicesCannotTakeProtectedAddresses(t *testing.T) {
 		change   func(*v1.Service)
 		rejected bool
 	}{
-		"the API's endpoint":            {externalIP("10.42.0.1", 6443), true},
-		"the API on its host's address": {externalIP("192.0.2.9", 6443), true},
-		"the API's load balancer":       {externalIP("198.51.100.1", 443), true},
-		"the API of another node":       {externalIP("192.0.2.9", 10250), true},
-		"a reserved node port":          {nodePort, true},
-		"a pod":                         {externalIP("10.42.0.7", 80), true},
-		"loopback":                      {externalIP("127.0.0.53", 53), true},
-		"another port of a node":        {externalIP("10.42.0.1", 443), false},
-		"the API's port elsewhere":      {externalIP("198.51.100.7", 6443), false},
+		"the API's endpoint":              {externalIP("10.42.0.1", 6443), true},
+		"the API on its host's address":   {externalIP("192.0.2.9", 6443), true},
+		"the API's load balancer":         {externalIP("198.51.100.1", 443), true},
+		"the API of another node":         {externalIP("192.0.2.9", 10250), true},
+		"an unlisted address of the host": {externalIP("203.0.113.2", 10250), true},
+		"another port of that address":    {externalIP("203.0.113.2", 443), false},
+		"a reserved node port":            {nodePort, true},
+		"a pod":                           {externalIP("10.42.0.7", 80), true},
+		"loopback":                        {externalIP("127.0.0.53", 53), true},
+		"another port of a node":          {externalIP("10.42.0.1", 443), false},
+		"the API's port elsewhere":        {externalIP("198.51.100.7", 6443), false},
 	} {
 		r := Compile(service("s", "10.43.0.7", c.change), nil, node)
 		if (r.Rejected != nil) != c.rejected || (len(r.Frontends) == 1) != c.rejected {
