@@ -1,12 +1,18 @@
 package bundle
 
 import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 func TestCredentialsAreScrubbedFromText(t *testing.T) {
@@ -43,6 +49,46 @@ func TestCredentialsAreScrubbedFromText(t *testing.T) {
 	}
 	if shown, _ := splitFlags([]string{"--token", "hidden", "--manifest-url-header=a:hidden", "--max-pods=7", "--manifest-url=https://pods.example/hidden"}); strings.Contains(strings.Join(shown, " "), "hidden") || shown[3] != "--max-pods=7" {
 		t.Errorf("flags: %v", shown)
+	}
+}
+
+func TestAStoppedClustersBundleHasItsSettingsWithoutSecrets(t *testing.T) {
+	l := layout.Layout{Data: t.TempDir()}
+	const kubelet = `{podPidsLimit: 99, staticPodURL: "https://pods.example/hidden?a=b", staticPodURLHeader: {A: [hidden-field, hidden]}}`
+	saved := settings.Values{
+		"max-pods": {"7"}, "kubelet-settings": {kubelet},
+		"manifest-url": {"https://pods.example/hidden"}, "manifest-url-header": {"A:hidden", "B:hidden-flag"},
+	}
+	if err := persist.Save(persist.Path(l), saved); err != nil {
+		t.Fatal(err)
+	}
+	quoting := Part{"quoting.txt", func(_ context.Context, w io.Writer) error {
+		_, err := io.WriteString(w, "sent hidden-field and hidden-flag")
+		return err
+	}}
+
+	var archive bytes.Buffer
+	if _, err := Write(t.Context(), &archive, Source{Layout: l, Parts: []Part{quoting}}); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := gzip.NewReader(&archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for part, want := range map[string]bool{
+		"--max-pods=7": true, `"podPidsLimit":99`: true, "--manifest-url=" + redacted: true, "hidden": false,
+	} {
+		if got := bytes.Contains(text, []byte(part)); got != want {
+			t.Errorf("the bundle has %s: %t, want %t", part, got, want)
+		}
+	}
+
+	if shown, _ := splitFlags([]string{"--kubelet-settings", kubelet}); strings.Contains(shown[1], "hidden") {
+		t.Errorf("got the flags %q, want no secret", shown)
 	}
 }
 

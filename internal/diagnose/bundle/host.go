@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,10 @@ import (
 	"os/exec"
 	"strings"
 
+	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/persist"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -19,10 +24,10 @@ func hostParts(s Source) []Part {
 	l := s.Layout
 	return []Part{
 		{"cluster.json", tail(l.Cluster())},
-		{"flags.txt", func(_ context.Context, w io.Writer) error {
-			shown, _ := splitFlags(process.Arguments(s.PID))
-			_, err := io.WriteString(w, strings.Join(shown, "\n"))
-			return err
+		{"flags.txt", func(_ context.Context, w io.Writer) error { return writeFlags(w, process.Arguments(s.PID)) }},
+		{"settings.txt", func(_ context.Context, w io.Writer) error {
+			args, err := savedFlags(l)
+			return errors.Join(err, writeFlags(w, args))
 		}},
 		{"log/proa.log", reducedLog(l.ServerLog())},
 		{"log/proa.log.1", reducedLog(l.ServerLog() + ".1")},
@@ -79,19 +84,63 @@ func commands(lines ...string) func(context.Context, io.Writer) error {
 	}
 }
 
+// savedFlags returns the settings with which the cluster would start, including the secret ones.
+func savedFlags(l layout.Layout) ([]string, error) {
+	saved, err := persist.Load(persist.Path(l))
+	return persist.WithOverrides(l, saved).Arguments(), err
+}
+
+func writeFlags(w io.Writer, args []string) error {
+	shown, _ := splitFlags(args)
+	_, err := io.WriteString(w, strings.Join(shown, "\n"))
+	return err
+}
+
 // splitFlags returns a server's arguments with secret values redacted, and separately the secret values.
 func splitFlags(args []string) (shown, hidden []string) {
-	valueFollows := false
+	previous := ""
 	for _, arg := range args {
-		name, value, inline := strings.Cut(arg, "=")
-		secret := name == "--token" || strings.HasPrefix(name, "--") && settings.Secret.Has(name[2:])
-		switch {
-		case valueFollows:
-			arg, hidden = redacted, append(hidden, arg)
-		case secret && inline:
-			arg, hidden = name+"="+redacted, append(hidden, value)
+		flag, value, inline := strings.Cut(arg, "=")
+		prefix := flag + "="
+		if !inline || !strings.HasPrefix(flag, "--") { // it may be the value of the previous argument
+			flag, value, prefix = previous, arg, ""
 		}
-		shown, valueFollows = append(shown, arg), secret && !inline
+
+		switch name, isFlag := strings.CutPrefix(flag, "--"); {
+		case isFlag && settings.Secret.Has(name):
+			hidden = append(hidden, value)
+			value = redacted
+		case isFlag && name == "kubelet-settings":
+			var found []string
+			value, found = splitKubeletSettings(value)
+			hidden = append(hidden, found...)
+		}
+		shown = append(shown, prefix+value)
+		previous = arg
 	}
 	return shown, hidden
+}
+
+// splitKubeletSettings redacts the fields that are equivalent to the secret flags --manifest-url and --manifest-url-header.
+func splitKubeletSettings(text string) (shown string, hidden []string) {
+	var fields map[string]any
+	var secret struct {
+		StaticPodURL       string
+		StaticPodURLHeader map[string][]string
+	}
+	if errors.Join(yaml.Unmarshal([]byte(text), &fields), yaml.Unmarshal([]byte(text), &secret)) != nil {
+		return redacted, nil
+	}
+
+	hidden = []string{secret.StaticPodURL}
+	for _, values := range secret.StaticPodURLHeader {
+		hidden = append(hidden, values...)
+	}
+	for name := range fields {
+		if strings.HasPrefix(name, "staticPodURL") {
+			fields[name] = redacted
+		}
+	}
+	encoded, _ := json.Marshal(fields) // they were decoded from JSON
+	return string(encoded), hidden
 }

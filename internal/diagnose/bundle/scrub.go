@@ -89,7 +89,7 @@ func (s secrets) addCluster(ctx context.Context, api kubernetes.Interface) error
 
 var secretName = regexp.MustCompile(`(?i)password|token|secret|accesskey|^auth$|header|^value$`)
 
-// addHost adds the credentials found in the node's configuration files and in the server's flags and environment. It
+// addHost adds the credentials found in the node's configuration files and in the server's settings and environment. It
 // skips files that it cannot read; the bundle does not include those files.
 func (s secrets) addHost(l layout.Layout, pid int) {
 	files, _ := filepath.Glob(filepath.Join(l.Data, "*.yaml"))
@@ -99,7 +99,8 @@ func (s secrets) addHost(l layout.Layout, pid int) {
 			s.addSettings(&content, false)
 		}
 	}
-	_, hidden := splitFlags(process.Arguments(pid))
+	flags, _ := savedFlags(l)
+	_, hidden := splitFlags(append(flags, process.Arguments(pid)...))
 	passed, _ := persist.Load(persist.SecretsPath(l))
 	for _, value := range slices.Concat(hidden, passed["manifest-url"], passed["manifest-url-header"]) {
 		for _, word := range strings.FieldsFunc(value, func(r rune) bool { return r == ':' || r == ',' || r == ' ' }) {
