@@ -250,6 +250,10 @@ func TestParse(t *testing.T) {
 			in:   Options{Hard: m{"pid.available": "7"}, SoftGrace: m{"pid.available": "1m"}},
 			want: []string{"pid.available<7"},
 		},
+		"grace period of a disabled threshold": {
+			in:   Options{Hard: m{"pid.available": "7"}, Soft: m{"memory.available": "0%"}, SoftGrace: m{"memory.available": ""}},
+			want: []string{"pid.available<7"},
+		},
 		"containerfs": {
 			in: Options{
 				Hard: m{"pid.available": "7", "containerfs.available": "5%"}, MinReclaim: m{"containerfs.available": "1"},

@@ -32,7 +32,7 @@ func Parse(w Options) ([]Threshold, field.ErrorList) {
 		out = slices.DeleteFunc(DefaultThresholds(w.SeparateImageFS), func(t Threshold) bool { return w.Hard[string(t.Signal)] != "" })
 	}
 
-	grace, invalid := parseGraces(w.SoftGrace)
+	grace, invalid := parseGraces(w.SoftGrace, w.Soft)
 	add := func(at *field.Path, configured map[string]string, soft bool) {
 		for _, name := range slices.Sorted(maps.Keys(configured)) {
 			t, err := parseThreshold(at.Key(name), name, configured[name])
@@ -78,12 +78,14 @@ func checkSignal(at *field.Path, name string) field.ErrorList {
 	return field.ErrorList{field.NotSupported(at, name, slices.Sorted(maps.Keys(signalResource)))}
 }
 
-// parseThreshold returns nil without an error for a threshold of 0% or 100%, which is disabled.
+func isDisabled(threshold string) bool { return threshold == "0%" || threshold == "100%" }
+
+// parseThreshold returns nil without an error for a disabled threshold.
 func parseThreshold(at *field.Path, name, text string) (*Threshold, field.ErrorList) {
 	if errs := checkSignal(at, name); errs != nil {
 		return nil, errs
 	}
-	if text == "0%" || text == "100%" {
+	if isDisabled(text) {
 		return nil, nil
 	}
 	amount, err := parseAmount(text)
@@ -93,10 +95,14 @@ func parseThreshold(at *field.Path, name, text string) (*Threshold, field.ErrorL
 	return &Threshold{Signal: Signal(name), Amount: amount}, nil
 }
 
-// parseGraces returns the grace periods by signal. One without a soft threshold is valid, and unused.
-func parseGraces(configured map[string]string) (periods map[string]time.Duration, errs field.ErrorList) {
+// parseGraces returns the grace periods by signal. One without a soft threshold is valid, and unused. That of a
+// disabled threshold is not parsed.
+func parseGraces(configured, soft map[string]string) (periods map[string]time.Duration, errs field.ErrorList) {
 	periods = map[string]time.Duration{}
 	for _, name := range slices.Sorted(maps.Keys(configured)) {
+		if isDisabled(soft[name]) {
+			continue
+		}
 		at := field.NewPath("evictionSoftGracePeriod").Key(name)
 		errs = append(errs, checkSignal(at, name)...)
 		d, err := time.ParseDuration(configured[name])

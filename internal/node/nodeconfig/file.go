@@ -12,6 +12,8 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 	kjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/config/kubeversion"
 )
 
 const (
@@ -91,16 +93,23 @@ func Override(c *kubelet.KubeletConfiguration, text string) error {
 	return errors.Join(err, errors.Join(strict...))
 }
 
-// isSet reports whether a top-level field asks for something. False does, because many switches are on by default.
+// alwaysOn are the unsupported switches that are on in proa. The others are off by default, or proa lacks what they turn on.
+var alwaysOn = []string{
+	"cgroupsPerQOS", "enableControllerAttachDetach", "enableDebuggingHandlers", "enableServer", "localStorageCapacityIsolation",
+	"registerNode",
+}
+
+// isSet reports whether a top-level field asks for something. False does so only if it would turn something off.
 func isSet(name string, value any) bool {
-	switch name {
-	case "failSwapOn", "failCgroupV1": // the node behaves as if they were false
-		return value == true
-	case "featureGates":
-		gates, _ := value.(map[string]any)
-		return len(gates) > 0
+	if gates, isMap := value.(map[string]any); isMap && name == "featureGates" {
+		var defaults kubeversion.API
+		for gate := range gates {
+			if defaults.Enabled(gate) {
+				return true
+			}
+		}
 	}
-	return value == false || !isEmpty(value)
+	return !isEmpty(value) || value == false && slices.Contains(alwaysOn, name)
 }
 
 // isEmpty reports whether a value is the same as an unset field. Such values cause no warning, because

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -55,6 +56,25 @@ authorization: {mode: Webhook, webhook: {cacheAuthorizedTTL: 1s}}
 	want := []string{"cgroupDriver", "enableDebuggingHandlers", "featureGates", "rotateCertificates", "authorization.webhook"}
 	if err != nil || !slices.Equal(ignored, want) {
 		t.Errorf("ignored %v, %v, want %v", ignored, err, want)
+	}
+}
+
+func TestFalseIsReportedOnlyIfTheNodeBehavesOtherwise(t *testing.T) {
+	var fixed kubelet.KubeletConfiguration
+	showFixed(&fixed)
+	for member, value := range reflect.ValueOf(fixed).Fields() {
+		if member.Type != reflect.TypeFor[bool]() && member.Type != reflect.TypeFor[*bool]() {
+			continue
+		}
+		name, _, _ := strings.Cut(member.Tag.Get("json"), ",")
+		want := name == "enableControllerAttachDetach" || !value.IsZero() && reflect.Indirect(value).Bool()
+		if _, ignored, err := Parse([]byte(head + name + ": false")); err != nil || (len(ignored) > 0) != want {
+			t.Errorf("%s: ignored %v, %v, want a report: %t", name, ignored, err, want)
+		}
+	}
+
+	if _, ignored, err := Parse([]byte(head + "featureGates: {AllAlpha: false, CSIVolumeHealth: false}")); err != nil || len(ignored) > 0 {
+		t.Errorf("gates that are off anyway: ignored %v, %v, want no report", ignored, err)
 	}
 }
 
