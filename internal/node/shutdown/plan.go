@@ -57,10 +57,11 @@ type Group struct {
 }
 
 // Plan returns one group for each step, in ascending priority, with the pods that have not terminated. Pods below the
-// first step's priority belong to the first group.
+// first step's priority belong to the first group. If several steps have a pod's priority, the first applies, as in the
+// kubelet.
 func Plan(pods []*v1.Pod, steps []Step) []Group {
 	groups := make([]Group, len(steps))
-	for i, s := range slices.SortedFunc(slices.Values(steps), func(a, b Step) int { return cmp.Compare(a.Priority, b.Priority) }) {
+	for i, s := range slices.SortedStableFunc(slices.Values(steps), func(a, b Step) int { return cmp.Compare(a.Priority, b.Priority) }) {
 		groups[i].Step = s
 	}
 	if len(groups) == 0 {
@@ -71,7 +72,7 @@ func Plan(pods []*v1.Pod, steps []Step) []Group {
 			continue
 		}
 		at := 0
-		for at+1 < len(groups) && groups[at+1].Priority <= priority(pod) {
+		for at+1 < len(groups) && groups[at].Priority < priority(pod) && groups[at+1].Priority <= priority(pod) {
 			at++
 		}
 		groups[at].Pods = append(groups[at].Pods, pod)

@@ -66,6 +66,13 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestPlanUsesTheFirstStepWithAPodsPriority(t *testing.T) {
+	groups := Plan([]*v1.Pod{pod("plain", 0, 30)}, []Step{{0, 2 * time.Second}, {0, 0}})
+	if groups[0].Grace != 2*time.Second || len(groups[0].Pods) != 1 {
+		t.Errorf("got %v, want the pod in the group with 2s", groups)
+	}
+}
+
 func TestPlanTakesEveryRunningPodOnceAndInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var steps []Step
