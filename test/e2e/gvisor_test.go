@@ -54,6 +54,7 @@ func TestGVisor(t *testing.T) {
 	l := newLaptop(t)
 	l.Share("runsc", "#!/bin/sh\nexec "+runscCommand(t)+` "$@"`)
 	l.Share("pods.yaml", sandboxedPods)
+	l.Must("stat -c %u:%g /dev/null >null-owner")
 	l.Must(`proa up --name dev --service=false --kubeconfig $KUBECONFIG --eviction-hard 'memory.available<100Mi'
 proa image import --cluster dev busybox.tar
 install runsc $(dirname $(command -v proa))`)
@@ -86,4 +87,7 @@ kubectl wait --for=condition=Ready pod/web --timeout=180s`)
 	l.Must(`kubectl patch pod web -p '{"metadata": {"finalizers": ["test.proa.dev/keep"]}}'; kubectl delete pod web --wait=false
 ` + exitCode + "'{.status.containerStatuses[0].state.terminated.exitCode}'=7")
 	l.Await("", "! grep -qs '^runsc' /proc/[0-9]*/cmdline")
+
+	// runsc changes the owner of the streams that it inherits.
+	l.Must("stat -c %u:%g /dev/null | diff null-owner -")
 }

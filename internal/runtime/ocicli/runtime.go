@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
+	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
 // Runtime runs containers with an external OCI runtime.
@@ -40,20 +41,19 @@ type Stdio struct {
 	Stdin, Stdout, Stderr *os.File // nil = /dev/null
 }
 
-// assignTo skips nil files, which would make the command's interfaces non-nil.
-func (io Stdio) assignTo(cmd *exec.Cmd) {
+// assignTo connects a command's streams. The caller must close null once the command has started. Package exec would open
+// the host's /dev/null on a writable mount, where the runtime or the container could change its owner and mode.
+func (io Stdio) assignTo(cmd *exec.Cmd) (null *os.File, err error) {
+	if null, err = mountns.OpenNull(); err != nil {
+		return nil, err
+	}
 	if io.TTY {
-		return
+		io = Stdio{}
 	}
-	if io.Stdin != nil {
-		cmd.Stdin = io.Stdin
-	}
-	if io.Stdout != nil {
-		cmd.Stdout = io.Stdout
-	}
-	if io.Stderr != nil {
-		cmd.Stderr = io.Stderr
-	}
+	cmd.Stdin = cmp.Or(io.Stdin, null)
+	cmd.Stdout = cmp.Or(io.Stdout, null)
+	cmd.Stderr = cmp.Or(io.Stderr, null)
+	return null, nil
 }
 
 // ociVersion is the spec version written to bundles. All runtimes accept it, while some reject newer versions.
@@ -162,7 +162,12 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 		args = append(args, "--console-socket", console.path)
 	}
 	cmd := r.commandContext(ctx, id, append(args, id)...)
-	io.assignTo(cmd)
+	null, err := io.assignTo(cmd)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer null.Close()
+
 	if err := r.run(id, cmd); err != nil {
 		// The failed runtime may have left an orphan in the container, which this process has inherited as a subreaper.
 		// Reap it, because a zombie would block the teardown of the container's PID namespace.

@@ -62,7 +62,12 @@ func (g GVisor) startStandIn(id string, stdio Stdio) (pid int, err error) {
 		Path: "/proc/self/exe", Args: append([]string{"proa-keeper", StandInFlag, g.Root, id}, g.Command...),
 		ExtraFiles: []*os.File{socket}, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
-	stdio.assignTo(cmd)
+	null, err := stdio.assignTo(cmd)
+	if err != nil {
+		return 0, err
+	}
+	defer null.Close()
+
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("start the container's stand-in: %w", err)
 	}

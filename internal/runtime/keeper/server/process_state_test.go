@@ -111,6 +111,26 @@ func TestHostDevNullIsReadOnlyForPods(t *testing.T) {
 	}
 }
 
+// crun and runsc change the owner of the streams that they inherit.
+func TestHostDevNullIsReadOnlyForOtherRuntimes(t *testing.T) {
+	k := keepertest.Start(t)
+	record := filepath.Join(t.TempDir(), "record")
+	// A failing chmod shows the read-only mount. Otherwise it sets the mode that /dev/null already has.
+	script := `case $7 in create | exec) chmod --reference /dev/null /proc/$$/fd/0 2>/dev/null && r=writable || r=read-only
+		echo "$7 $(readlink /proc/$$/fd/0) $r" >>"$0" ;; esac; exec ` + keepertest.Crun(t) + ` "$@"`
+	k.Runtime = []string{"sh", "-c", script, record}
+
+	c := run(t, k, k.Sandbox(t), "c", "sleep 1000")
+	session, err := k.Client.Exec(bounded(t), keeper.Exec{ContainerID: c.ID, Process: shell("sleep 1000")})
+	noError(t, err)
+	defer session.Close()
+
+	const want = "create /dev/null read-only\nexec /dev/null read-only\n"
+	if got, err := os.ReadFile(record); string(got) != want {
+		t.Errorf("the runtime's stdin:\n%s%v\nwant:\n%s", got, err, want)
+	}
+}
+
 func TestExecInAUserNamespaceCanOpenItsStreams(t *testing.T) {
 	k := keepertest.Start(t)
 	mapping := []specs.LinuxIDMapping{{ContainerID: 0, HostID: 200000, Size: 65536}}
