@@ -199,6 +199,12 @@ cases:
   ask: app
   cause: '/nonesuch is not a directory'
   advice: 'create the path'
+- name: directory-on-file
+  objects:
+  - {<<: *pod, spec: {volumes: [{name: v, emptyDir: {}}], containers: [{<<: *idle, volumeMounts: [{name: v, mountPath: /etc/passwd}]}]}}
+  ask: app
+  cause: 'error mounting'
+  advice: 'puts a directory on a file'
 - name: no-role
   objects:
   - {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: *meta, roleRef: {kind: Role, name: reader}}

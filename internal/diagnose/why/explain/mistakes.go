@@ -15,8 +15,10 @@ import (
 )
 
 var (
-	execFailed    = regexp.MustCompile(`exec: ("(?:[^"\\]|\\.)*"): .*(permission denied|not found in \$PATH|no such file or directory)`)
-	mountMismatch = regexp.MustCompile(`error mounting .* to rootfs at "([^"]+)".*not a directory`)
+	execFailed = regexp.MustCompile(`exec: ("(?:[^"\\]|\\.)*"): .*(permission denied|not found in \$PATH|no such file or directory)`)
+	// mountMismatch matches the error for a directory that is mounted on a file, or the reverse. Since 1.5.4, runc mounts
+	// on a file with move_mount(2), which reports the mismatch as an invalid argument.
+	mountMismatch = regexp.MustCompile(`error mounting .* to rootfs at "([^"]+)"(.*not a directory|: move_mount .*invalid argument)`)
 	// noInterpreter matches the error for a command whose interpreter is missing. The runtime logs this error only
 	// after it has found the command itself, so "no such file" must refer to the interpreter.
 	noInterpreter  = regexp.MustCompile(`^exec (\S+): no such file or directory$`)
