@@ -89,6 +89,7 @@ func (s *system) addRuntimeProblems(st *control.Status) {
 	if socketErr != nil {
 		st.CRISocketProblem = "the CRI socket is not published: " + socketErr.Error()
 	}
+	st.CNIProblems = s.network.get().Plugins.Warnings()
 	if namespacesErr != nil {
 		st.CNIProblems = append(st.CNIProblems, "the network namespaces of pods are not published: "+namespacesErr.Error())
 	}

@@ -49,7 +49,7 @@ func reportedChecks(c Config) (checks []Check) {
 	for _, problem := range c.CNI {
 		add(problem, Check{
 			Name: "CNI plugins", Remedy: "Remove the cause, and restart proa",
-			Without: "pods may fail to start, or run outside a service mesh",
+			Without: "pods may fail to start, or bypass a service mesh or NetworkPolicies",
 		})
 	}
 	return checks

@@ -233,3 +233,16 @@ func TestConfigurationOfTheBuiltInNetworkIsSkipped(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPluginsThatBypassPoliciesAreReported(t *testing.T) {
+	f := newFixture(t)
+	n := f.open()
+	for plugin, bypasses := range map[string]bool{"macvlan": true, "ipvlan": true, "host-device": true, "ptp": false, "bridge": false} {
+		f.write(f.config.ConfDir, "10-pods.conflist", strings.Replace(goodConf, `"it"`, `"`+plugin+`"`, 1))
+
+		got := strings.Join(n.Warnings(), "\n")
+		if (got != "") != bypasses || bypasses && !strings.Contains(got, "the plugin "+plugin+" in "+f.config.ConfDir) {
+			t.Errorf("%s: got %q, want a warning: %v", plugin, got, bypasses)
+		}
+	}
+}

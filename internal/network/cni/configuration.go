@@ -34,6 +34,27 @@ func (n *Network) Status(ctx context.Context) error {
 	return nil
 }
 
+// bypassingPlugins connect a pod to the host's physical network, past the node's packet filter.
+var bypassingPlugins = []string{"host-device", "ipvlan", "macvlan", "sriov", "vlan"}
+
+// Warnings describes the features that the configured network lacks although pods start.
+func (n *Network) Warnings() []string {
+	if n.config.ConfDir == "" {
+		return nil
+	}
+	list, path, err := firstNetwork(n.config.ConfDir)
+	if err != nil {
+		return nil // Status reports it
+	}
+
+	plugin := list.Plugins[0].Network.Type // the first plugin creates the pod's interface
+	if !slices.Contains(bypassingPlugins, plugin) {
+		return nil
+	}
+	return []string{fmt.Sprintf("NetworkPolicies are not enforced and Services may fail, because the plugin %s in %s "+
+		"bypasses the node's packet filter: use ptp or bridge, or add it as a second interface with Multus", plugin, path)}
+}
+
 // configured returns the first network in the configuration directory, after validating that its plugins exist.
 func (n *Network) configured(ctx context.Context) (*libcni.NetworkConfigList, error) {
 	list, path, err := firstNetwork(n.config.ConfDir)

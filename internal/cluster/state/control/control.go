@@ -52,7 +52,8 @@ type Status struct {
 	KubeletPathsProblem string `json:"kubeletPathsProblem,omitempty"`
 	// CRISocketProblem is why the node's pods do not find the CRI socket at its well-known path.
 	CRISocketProblem string `json:"criSocketProblem,omitempty"`
-	// CNIProblems are the reasons why plugins, such as a service mesh's, cannot chain to the pod network or are bypassed.
+	// CNIProblems are the reasons why plugins, such as a service mesh's, cannot chain to the pod network or are bypassed,
+	// or why pods bypass the node's packet filter.
 	CNIProblems []string `json:"cniProblems,omitempty"`
 	// EncryptionWarning names the other hosts to which pod traffic is not encrypted.
 	EncryptionWarning string `json:"encryptionWarning,omitempty"`
