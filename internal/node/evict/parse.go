@@ -17,8 +17,8 @@ import (
 // "10%"}, grace periods as durations.
 type Options struct {
 	Hard, Soft, SoftGrace, MinReclaim map[string]string
-	// KeepDefaults keeps the default hard thresholds for signals missing from Hard. If false, a non-empty Hard
-	// replaces all defaults.
+	// KeepDefaults keeps the default hard thresholds for signals missing from Hard. If false, a non-nil Hard
+	// replaces all defaults, even if it is empty.
 	KeepDefaults bool
 	// SeparateImageFS is true if images are on a dedicated file system.
 	SeparateImageFS bool
@@ -28,7 +28,7 @@ type Options struct {
 func Parse(w Options) ([]Threshold, field.ErrorList) {
 	var errs field.ErrorList
 	var out []Threshold
-	if len(w.Hard) == 0 || w.KeepDefaults {
+	if w.Hard == nil || w.KeepDefaults {
 		out = slices.DeleteFunc(DefaultThresholds(w.SeparateImageFS), func(t Threshold) bool { return w.Hard[string(t.Signal)] != "" })
 	}
 

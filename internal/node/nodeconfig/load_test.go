@@ -25,6 +25,12 @@ func TestLoadAcceptsWhatTheKubeletAccepts(t *testing.T) {
 			func(s *Settings, _ string) bool {
 				return s.Register.Reserve.EvictionMemory.Of(0) == 100<<20 && s.Configuration.EvictionHard["memory.available"] == "100Mi"
 			}},
+		{"evictionHard: {}", "no thresholds",
+			func(s *Settings, _ string) bool {
+				return s.Eviction.Thresholds != nil && len(s.Eviction.Thresholds) == 0
+			}},
+		{"evictionHard: null", "the default thresholds",
+			func(s *Settings, _ string) bool { return s.Configuration.EvictionHard["memory.available"] == "100Mi" }},
 		{"evictionHard: {containerfs.available: 5%}", "a warning",
 			func(_ *Settings, log string) bool { return strings.Contains(log, "containerfs.available") }},
 		{`containerLogMaxSize: "-1"`, "no rotation",
