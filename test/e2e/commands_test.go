@@ -114,6 +114,7 @@ spec:
 		t.Fatal(err)
 	}
 	s.contains(out, "run #0", "run #1", "back-off: CrashLoopBackOff")
+	s.proaFails(s.cluster, "timeline deploy/web", "name one of its pods")
 	s.kubectl("delete", "pod", name)
 	if out, err = s.cluster.Proa(t.Context(), "why", name, "-n", s.namespace); err != nil {
 		t.Fatal(err)

@@ -153,6 +153,11 @@ func TestRootlessUser(t *testing.T) {
 	u.expect("web condition met", "proa kubectl wait --for=condition=Ready pod/client pod/web --timeout=60s")
 	u.expect("serving", "proa kubectl logs web")
 	u.expect("1000", "proa kubectl exec web -- id -u")
+	for field, spec := range map[string]string{"hostUsers": `{"hostUsers": false}`, "hostPID": `{"hostPID": true}`} {
+		u.expect("run proa as root", fmt.Sprintf(`proa kubectl run %[1]s --image busybox:1 --overrides '{"spec": %[2]s}' -- sleep 999
+			for i in $(seq 50); do proa why %[1]s | grep -q 'as root' && break; sleep 0.2; done
+			proa why %[1]s; proa kubectl delete pod %[1]s --now`, strings.ToLower(field), spec))
+	}
 	byName := "proa kubectl exec client -- timeout 60 sh -c 'until wget -qO- http://web 2>/dev/null; do sleep 0.2; done'"
 	u.expect("web", byName)
 	u.expect("web", fmt.Sprint("curl -sS --max-time 10 http://127.0.0.1:", nodePort))

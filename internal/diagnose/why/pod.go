@@ -26,7 +26,11 @@ var errNoPod = errors.New("not found")
 
 // Pod returns reports for the current and recently deleted pods named by arg, or an error if there are none.
 func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*explain.Report, error) {
-	return podReports(ctx, a, namespace, arg, false)
+	reports, err := podReports(ctx, a, namespace, arg, false)
+	if named, _ := ParsePodName(namespace, arg); named != namespace && errors.Is(err, errNoPod) {
+		err = fmt.Errorf("%w. %q was read as a namespace; for a workload, name one of its pods", err, named)
+	}
+	return reports, err
 }
 
 func podReports(ctx context.Context, a *connect.Cluster, namespace, arg string, waiting bool) ([]*explain.Report, error) {

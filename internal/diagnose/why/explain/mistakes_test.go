@@ -34,6 +34,7 @@ func TestCommonMistakes(t *testing.T) {
 		{128, `exec: "/sbin/r": permission denied`, "file mode in the image"},
 		{128, `error mounting "/v" to rootfs at "/etc/passwd": mount src=/v: not a directory`, "subPath"},
 		{128, `error mounting "/v" to rootfs at "/etc/passwd": move_mount src=/v, srcType=open_tree: invalid argument`, "subPath"},
+		{128, `error mounting "proc" to rootfs at "/proc": mount src=proc, dst=/proc: operation not permitted`, "hostPID"},
 		{255, "exec /s/r: no such file or directory", "CRLF"},
 		{255, "exec /s/r: exec format error", "architecture"},
 		{1, "open /s/r: no such file or directory", "volume scripts does not have r"},
