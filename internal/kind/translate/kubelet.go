@@ -152,6 +152,9 @@ func (t *translator) mergeKubelet(fields map[string]any, f field) {
 // kubeletOf returns a node's KubeletConfiguration. Its flags take precedence over its patches.
 func (t *translator) kubeletOf(n *node) map[string]any {
 	fields := maps.Clone(t.kubelet)
+	if hard, isMap := fields["evictionHard"].(map[string]any); isMap && len(hard) == 0 {
+		delete(fields, "evictionHard") // kubeadm omits the empty map, so the kubelet's defaults apply
+	}
 	maps.Copy(fields, n.patched)
 	maps.Copy(fields, n.Kubelet)
 	return fields

@@ -112,7 +112,10 @@ var features = map[string][]string{
 	"swap": {
 		patch("Kubelet", "failSwapOn: false, memorySwap: {swapBehavior: LimitedSwap}"), "swapBehavior:LimitedSwap", "!failSwapOn:",
 	},
-	"merged thresholds":  {patch("Kubelet", "evictionHard: {memory.available: 1Gi}"), "memory.available:1Gi,nodefs.available:0%"},
+	"merged thresholds": {patch("Kubelet", "evictionHard: {memory.available: 1Gi}"), "memory.available:1Gi,nodefs.available:0%"},
+	"removed thresholds": {
+		patch("Kubelet", "evictionHard: {nodefs.available: null, nodefs.inodesFree: null, imagefs.available: null}"), "!evictionHard",
+	},
 	"aggregator routing": {args("apiServer", "{enable-aggregator-routing: 'true'}"), "!aggregator-routing="},
 	"kubelet tuning":     {patch("Kubelet", "syncFrequency: 10s"), "ignores it: syncFrequency", "!10s"},
 	"QPS":                {kubeletArgs("Init", "{kube-api-qps: '50', event-burst: '9'}"), "ignores it: event-burst, kube-api-qps"},
