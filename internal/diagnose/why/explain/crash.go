@@ -152,7 +152,7 @@ func (a *Report) explainExit(f *Finding) {
 			f.Remedy = fmt.Sprintf("its limit is %s; raise the limit, or make it use less", limit) + memoryVolumes(a.Pod, c) + heapSetting(c)
 		}
 	case exit.Reason == "StartError" && f.Severity == Error:
-		f.What, f.Remedy = "cannot run its command", cmp.Or(startMistake(a.Pod, c, exit.Message), f.Remedy)
+		f.What, f.Remedy = "cannot run its command", cmp.Or(startMistake(a.Pod, c, exit.Message), a.rootlessMistake(exit.Message), f.Remedy)
 	case exit.ExitCode == 0 && f.Severity == Error && splitScript(c) != "":
 		f.Remedy = splitScript(c)
 	case exit.ExitCode == 0 && f.Severity == Error:

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/sys/printable"
@@ -94,6 +95,19 @@ func startMistake(p *v1.Pod, c *v1.Container, message string) string {
 			" puts a directory on a file, or the reverse: to mount one file, set subPath to a file or key that the volume has"
 	}
 	return commandMistake(p, c, message)
+}
+
+// rootlessMistake returns the remedy for a runtime's error if the pod has a field that rootless clusters reject, or "".
+func (a *Report) rootlessMistake(message string) string {
+	switch {
+	case a.Foreign || a.Pod == nil || !strings.Contains(message, "operation not permitted"):
+		return ""
+	case !ptr.Deref(a.Pod.Spec.HostUsers, true) && strings.Contains(message, "start pause: "):
+		return "a rootless cluster does not support `hostUsers: false`: remove the field, or run proa as root"
+	case a.Pod.Spec.HostPID && strings.Contains(message, `error mounting "proc"`):
+		return "a rootless cluster supports hostPID only with --private-host-paths: remove the field, or run proa as root"
+	}
+	return ""
 }
 
 // commandMistake returns the remedy for a command that could not be executed, or "".

@@ -34,7 +34,7 @@ func TestCommonMistakes(t *testing.T) {
 		{128, `exec: "/sbin/r": permission denied`, "file mode in the image"},
 		{128, `error mounting "/v" to rootfs at "/etc/passwd": mount src=/v: not a directory`, "subPath"},
 		{128, `error mounting "/v" to rootfs at "/etc/passwd": move_mount src=/v, srcType=open_tree: invalid argument`, "subPath"},
-		{128, `error mounting "proc" to rootfs at "/proc": mount src=proc, dst=/proc: operation not permitted`, "hostPID"},
+		{128, `error mounting "proc" to rootfs at "/proc": mount src=proc, dst=/proc: operation not permitted`, ""}, // no hostPID
 		{255, "exec /s/r: no such file or directory", "CRLF"},
 		{255, "exec /s/r: exec format error", "architecture"},
 		{1, "open /s/r: no such file or directory", "volume scripts does not have r"},
@@ -89,6 +89,35 @@ func TestCommonMistakes(t *testing.T) {
 		a.Find()
 		if got := a.Findings[0].Remedy; !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%q: got %q, want %q", c.text, got, c.want)
+		}
+	}
+}
+
+func TestRootlessAdviceNeedsTheField(t *testing.T) {
+	for field, message := range map[string]string{
+		"hostPID: true":    `error mounting "proc" to rootfs at "/proc": operation not permitted`,
+		"hostUsers: false": "start pause: fork/exec /proc/self/fd/100: operation not permitted",
+	} {
+		a := Report{Pod: pod(t, "{spec: {"+field+"}}")}
+		if name, _, _ := strings.Cut(field, ":"); !strings.Contains(a.rootlessMistake(message), name) {
+			t.Errorf("%s: got %q", field, a.rootlessMistake(message))
+		}
+
+		a.Foreign = true
+		without := Report{Pod: pod(t, "{}")}
+		if got := a.rootlessMistake(message) + without.rootlessMistake(message); got != "" {
+			t.Errorf("%s: got %q on another cluster, or without the field", field, got)
+		}
+	}
+}
+
+func TestMissingLocalVolumeAdvice(t *testing.T) {
+	for message, want := range map[string]bool{
+		`MountVolume.SetUp failed for volume "l" : path "/data" does not exist`: true,
+		`admission webhook denied the request: path "/spec/a" does not exist`:   false,
+	} {
+		if got := Advice(message); strings.Contains(got, "PersistentVolume") != want {
+			t.Errorf("%q: got %q", message, got)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (a *Report) waiting(w control.Wait) Finding {
 	case podwait.MountFailed:
 		f.What = "cannot mount its volumes"
 	case podwait.SandboxFailed:
-		f.What = "cannot create its sandbox"
+		f.What, f.Remedy = "cannot create its sandbox", cmp.Or(f.Remedy, a.rootlessMistake(f.Because))
 	case podwait.StartFailed:
 		f.What = "cannot start"
 	case podwait.ActionFailed:
