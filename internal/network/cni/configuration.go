@@ -37,7 +37,8 @@ func (n *Network) Status(ctx context.Context) error {
 // bypassingPlugins connect a pod to the host's physical network, past the node's packet filter.
 var bypassingPlugins = []string{"host-device", "ipvlan", "macvlan", "sriov", "vlan"}
 
-// Warnings describes the features that the configured network lacks although pods start.
+// Warnings reports a configured network that bypasses the node's packet filter. Unlike an error from Status, that does
+// not keep pods from starting.
 func (n *Network) Warnings() []string {
 	if n.config.ConfDir == "" {
 		return nil
