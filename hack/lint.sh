@@ -10,7 +10,7 @@ export LC_ALL=C
 # Ignored errors, long lines and the findings of other builds are reported only in lines that are newer than this commit.
 baseline=519740baf39b9aa9a17c9ed58f544fc742387c9e
 # The other builds have passed on this commit. Advance it when other builds slow down `make lint`.
-verified=7cf3d084476f36bdd2c9f78168394ccd71f7c764
+verified=e47e2372eab9a054e8504fb90f569286ae68d89d
 
 [ "${1:-}" != --all ] || { verified=$baseline && shift; }
 linter=${1:?usage: lint.sh [--all] GOLANGCI-LINT}
@@ -20,6 +20,9 @@ root=$PWD tags=$(sed -n 's/^TAGS := //p' Makefile) status=0
 # The default build includes the public packages' module, through its workspace.
 read -r -a patterns <<<"./... $(sed -n 's/^PUBLIC *:= //p' Makefile)"
 export GOWORK=$root/pkg/go.work
+# cgo's output names its sources by absolute paths, which the linter opens. The flag keeps other checkouts' output out of the run.
+CGO_CPPFLAGS="${CGO_CPPFLAGS:-} -DCHECKOUT=$(cksum <<<"$root" | cut -d' ' -f1)"
+export CGO_CPPFLAGS
 
 if [ ! -e .git ] || [ "$(git rev-parse --is-shallow-repository)" = true ]; then
   if ! git cat-file -e $baseline 2>/dev/null; then
