@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Listen listens on a Unix socket with mode 0600 at path, replacing any stale socket. The socket is created in a
@@ -29,6 +30,9 @@ func listen(path string) (_ net.Listener, err error) {
 	defer os.RemoveAll(private)
 	made := filepath.Join(private, "s")
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
+	if errors.Is(err, syscall.EINVAL) {
+		return nil, errors.New("the path is too long for a Unix socket: choose a directory with a shorter path")
+	}
 	if err != nil {
 		return nil, err
 	}

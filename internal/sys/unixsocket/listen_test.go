@@ -4,6 +4,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -37,5 +38,15 @@ func TestListenReplacesAnAbandonedSocket(t *testing.T) {
 	}
 	if len(entries) != 1 {
 		t.Errorf("the directory has %v, want the socket alone", entries)
+	}
+}
+
+func TestListenExplainsAPathThatIsTooLong(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), strings.Repeat("d", 120))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Listen(filepath.Join(dir, "s")); err == nil || !strings.Contains(err.Error(), "too long for a Unix socket") {
+		t.Errorf("got %v, want an error about the path's length", err)
 	}
 }

@@ -229,6 +229,7 @@ func (c *Client) send(ctx context.Context, method, path string, body io.Reader) 
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, ErrNotRoot
+	case dialing && errors.Is(err, syscall.EINVAL): // no socket can have so long a path
 	case dialing && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}

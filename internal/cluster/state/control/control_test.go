@@ -8,11 +8,19 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 )
+
+func TestNoServerRunsAtAPathTooLongForASocket(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), strings.Repeat("d", 120), "s")
+	if _, err := Dial(socket).Status(t.Context()); !errors.Is(err, ErrNotRunning) {
+		t.Errorf("got %v, want ErrNotRunning", err)
+	}
+}
 
 // A server that is killed while it is asked is not running any more.
 func TestServerExitsDuringRequest(t *testing.T) {
