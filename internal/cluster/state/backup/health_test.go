@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/sys/hosttest"
 )
 
 func TestHealthHasTheFailureUntilASnapshotSucceeds(t *testing.T) {
@@ -32,6 +33,7 @@ func TestHealthHasTheFailureUntilASnapshotSucceeds(t *testing.T) {
 }
 
 func TestBackupHasTheKeysInEffectWhateverTheirFileHas(t *testing.T) {
+	hosttest.NeedRoot(t)
 	l := testLayout(t)
 	fill(t, l)
 	write(t, l.Encryption(), "edited")
