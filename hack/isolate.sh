@@ -7,9 +7,10 @@ set -euo pipefail
 shopt -s nullglob dotglob extglob
 
 if [ "${1:?usage: isolate.sh COMMAND…}" != --inside ]; then
-  # proa would write to the kubeconfig of the user who invoked sudo. It must still trust that user's checkout.
-  [ -z "${SUDO_UID:-}" ] || export PROA_TRUSTED_UIDS=$SUDO_UID
-  unset SUDO_UID SUDO_GID SUDO_USER KUBECONFIG PROA_CLUSTER PROA_DRIVER
+  # proa would write to the kubeconfig of the user who became root. It must still trust that user's checkout.
+  caller=${SUDO_UID:-${PKEXEC_UID:-${DOAS_USER:+$(id -u "$DOAS_USER")}}}
+  [ -z "$caller" ] || export PROA_TRUSTED_UIDS=$caller
+  unset SUDO_UID SUDO_GID SUDO_USER PKEXEC_UID DOAS_USER KUBECONFIG DOCKER_HOST PROA_{CLUSTER,DRIVER,EPHEMERAL,IMAGE,TOKEN}
   [ "$EUID" = 0 ] || exec "$@"
   exec unshare --net --mount --propagation slave "$0" --inside "$@"
 fi
@@ -33,12 +34,15 @@ resolver=$(realpath -m /etc/resolv.conf) # systemd-resolved has it in /run
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir -p "$HOME" /run/lock "${resolver%/*}"
 hide /var/lib 'proa*|kubelet|cni|containers'
+hide /var/cache proa
 hide /var/log 'pods|containers'
 hide /etc/cni '*'
 hide /opt/cni/bin 'proa-cni*'
 for dir in /etc/kubernetes /etc/proa; do
   [ ! -d $dir ] || hide $dir '*'
 done
+mkdir -p "${TMPDIR:-/tmp}"
+[ -d "$PWD" ] || { echo "isolate.sh: tests cannot see $PWD: move the checkout elsewhere" >&2 && exit 1; }
 
 # Commands find ephemeral clusters by their mounts.
 { findmnt --list --noheadings --output TARGET --types tmpfs --source proa || :; } | xargs -r -d '\n' umount --lazy
