@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
 // Client calls the store of a running node.
@@ -20,13 +22,13 @@ type Client struct {
 
 // Dial returns a client; ok is false if no process listens on the socket.
 func Dial(path string) (c *Client, ok bool) {
-	conn, err := net.Dial("unix", path)
+	conn, err := unixsocket.Dial(context.Background(), path)
 	if err != nil {
 		return nil, false
 	}
 	conn.Close()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", path)
+		return unixsocket.Dial(ctx, path)
 	}
 	return Through(&http.Transport{DialContext: dial, DisableKeepAlives: true}), true
 }

@@ -3,9 +3,9 @@ package inventory
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +23,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/order"
+	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
 // List returns the clusters that the caller can see: the default one first, then those with names, then the others. The
@@ -128,7 +129,7 @@ func inspect(l layout.Layout, contexts []kubeconfig.Entry) target.Cluster {
 // Running reports whether the cluster's server is running. If the caller lacks permission to connect, Running checks
 // the cluster's lock, because a server that has failed or was killed leaves its socket behind.
 func Running(l layout.Layout) bool {
-	conn, err := net.Dial("unix", l.Control())
+	conn, err := unixsocket.Dial(context.Background(), l.Control())
 	if err == nil {
 		conn.Close()
 		return true

@@ -158,7 +158,7 @@ type Client struct {
 // Dial returns a client that opens a new connection for each request.
 func Dial(socket string) *Client {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+		return unixsocket.Dial(ctx, socket)
 	}
 	return &Client{http: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
 }
@@ -229,7 +229,6 @@ func (c *Client) send(ctx context.Context, method, path string, body io.Reader) 
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, ErrNotRoot
-	case dialing && errors.Is(err, syscall.EINVAL): // no socket can have so long a path
 	case dialing && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}

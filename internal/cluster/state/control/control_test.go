@@ -15,10 +15,30 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestNoServerRunsAtAPathTooLongForASocket(t *testing.T) {
+func TestAMissingSocketAtALongPathMeansNotRunning(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), strings.Repeat("d", 120), "s")
 	if _, err := Dial(socket).Status(t.Context()); !errors.Is(err, ErrNotRunning) {
 		t.Errorf("got %v, want ErrNotRunning", err)
+	}
+}
+
+// A rootless server listens on a short path in its mount namespace. Commands see that socket in the data directory.
+func TestAServerIsReachedThroughALongPath(t *testing.T) {
+	short := t.TempDir()
+	l, err := net.Listen("unix", filepath.Join(short, "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) })}
+	go func() { _ = server.Serve(l) }()
+	defer server.Close()
+
+	long := filepath.Join(t.TempDir(), strings.Repeat("d", 120))
+	if err := os.Symlink(short, long); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Dial(filepath.Join(long, "s")).Status(t.Context()); err != nil {
+		t.Errorf("got %v, want the server's status", err)
 	}
 }
 
