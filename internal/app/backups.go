@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	v1 "k8s.io/api/core/v1"
@@ -85,7 +86,7 @@ func (s *system) offsiteBackups() offsite.Schedule {
 	store := s.controlPlane.etcd.get()
 	schedule := offsite.Schedule{
 		Settings: s.config.Backup, Origin: offsite.OriginOf(s.cluster.ID, store.Incarnation()), Node: s.cluster.Node,
-		Etcd: store.Client(), Open: s.openBucket, Write: s.writeOffsiteBackup,
+		Etcd: store.Client(), Open: s.openBucket, Write: s.writeOffsiteBackup, Stored: s.noteBackup,
 		Local:   offsite.Local{Dir: s.layout.Snapshots(), Reserve: s.backups().Reserve},
 		Started: s.began, Now: wallclock.System.Now, Log: s.log,
 		Retirements: func() int { return len(s.controlPlane.credentials.get().Keyring().RetiredTokenKeys) },
@@ -122,4 +123,15 @@ func (s *system) writeOffsiteBackup(
 		return nil, offsite.ErrIncomplete
 	}
 	return claims, err
+}
+
+// noteBackup is the Stored of the schedule.
+func (s *system) noteBackup(ctx context.Context, began time.Time, claims []backup.Claim) {
+	access, err := connect.Local(ctx, s.layout)
+	if err == nil {
+		err = volumes.NoteBackup(ctx, access, began, claims)
+	}
+	if err != nil {
+		s.log.Warn("Failed to record a backup in its volumes", "err", err)
+	}
 }

@@ -11,9 +11,11 @@ import (
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/cluster/state/userdata"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/membership"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/registry"
@@ -27,6 +29,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandleWhy(mux, s.why)
 	control.HandleListeners(mux, s.listeners)
 	control.HandleStorage(mux, s.storage)
+	control.HandleVolumeUsage(mux, s.volumeUsage)
 	control.HandleLostFiles(mux, s.runtime.LostFiles)
 	control.HandlePod(mux, s.pod)
 	control.HandleRejections(mux, s.controlPlane.scheduler.Rejections)
@@ -73,6 +76,7 @@ func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	control.HandleWhy(mux, s.why)
 	control.HandleListeners(mux, s.listeners)
 	control.HandleStorage(mux, s.storage)
+	control.HandleVolumeUsage(mux, s.volumeUsage)
 	control.HandleLostFiles(mux, s.runtime.LostFiles)
 	control.HandleRejections(mux, s.controlPlane.scheduler.Rejections)
 	s.observers.records.Handle(mux, s.pollObservers)
@@ -108,6 +112,19 @@ func (s *system) storage(ctx context.Context, namespace, name string) (found con
 		found.Layers, found.EmptyClaims = s.node.kubelet.get().Storage(ctx, pod)
 	}
 	return found
+}
+
+// volumeUsage measures the node's volumes, and what restores have set aside.
+func (s *system) volumeUsage(ctx context.Context) ([]volumeusage.Directory, error) {
+	k := s.node.kubelet.get()
+	if k == nil {
+		return nil, errors.New("the node is still starting")
+	}
+	var setAside []string
+	for _, item := range userdata.ListSetAside(s.layout) {
+		setAside = append(setAside, item.Path)
+	}
+	return k.VolumeUsage(ctx, setAside)
 }
 
 // pod returns the named pod, or nil if it is not on this node.

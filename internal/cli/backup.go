@@ -22,6 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/filearg"
 	"github.com/proa-project/proa/internal/sys/filearg/stream"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 func (h owner) Backup(ctx context.Context, opts command.BackupOptions, args []string) error {
@@ -47,6 +48,7 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	var claims []backup.Claim
 	write := func(w io.Writer) (err error) {
 		counted := &byteProgress{w: w, out: progress, next: time.Now().Add(progressInterval)}
@@ -69,6 +71,9 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if opts.Volumes {
 		reportLeftOut(progress, l, claims)
 		reportClaims(progress, claims, true)
+	}
+	if err := volumes.NoteBackup(ctx, access, began, claims); err != nil {
+		fmt.Fprintf(progress, "Warning: `proa volume ls` will not show this backup: %s\n", printable.Line(err.Error()))
 	}
 	if access.API == nil {
 		fmt.Fprintln(progress, "This is an agent, so the file has only its volumes. Back up the cluster's state on a server.")

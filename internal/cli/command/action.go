@@ -35,6 +35,7 @@ type Host interface {
 	Timeline(context.Context, TimelineOptions, []string) error
 	UI(context.Context, UIOptions, []string) error
 	Up(context.Context, UpOptions, []string) error
+	VolumeList(context.Context, VolumeListOptions, []string) error
 	Why(context.Context, whycmd.Options, []string) error
 }
 

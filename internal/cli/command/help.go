@@ -18,7 +18,7 @@ type helpGroup struct{ title, names string }
 
 // commandGroups are the sections of `proa --help`. Commands that are not listed come last.
 var commandGroups = []helpGroup{
-	{"Cluster commands", "up down list restart status settings quickstart kubectl kubeconfig image kind"},
+	{"Cluster commands", "up down list restart status settings quickstart kubectl kubeconfig image volume kind"},
 	{"Troubleshooting commands", "why timeline ui doctor support-bundle resume drill"},
 	{"Multi-node commands", "token join node pod-cidr"},
 	{"Access commands", "credential keys"},

@@ -53,7 +53,7 @@ scheduler, controllers, node agent, container runtime and network.`,
 	AddSelectionFlags(t.Root)
 	t.Root.SetUsageFunc(printUsage)
 	t.Root.AddCommand(
-		t.up(), t.down(), t.list(), t.restart(), t.status(), t.settings(), t.quickstart(), t.image(),
+		t.up(), t.down(), t.list(), t.restart(), t.status(), t.settings(), t.quickstart(), t.image(), t.volume(),
 		t.why(), t.timeline(), t.ui(), t.doctor(), t.supportBundle(), t.resume(), t.drill(),
 		t.token(), t.join(), t.node(), t.podCIDR(),
 		t.kubeconfig(), t.credential(), t.keys(),

@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/node/history"
 	"github.com/proa-project/proa/internal/node/podlife"
@@ -47,4 +48,9 @@ func addPullProgress(e *node.Explanation, progressOf func(image string) (string,
 // Storage returns the bytes in the writable layer of each of a pod's containers, and the volumes whose claims are empty.
 func (k *Kubelet) Storage(ctx context.Context, pod *v1.Pod) (layers map[string]uint64, emptyClaims []string) {
 	return k.stats.Layers(ctx, pod), k.stats.EmptyClaims(pod)
+}
+
+// VolumeUsage is stats.Provider.Directories.
+func (k *Kubelet) VolumeUsage(ctx context.Context, setAside []string) ([]volumeusage.Directory, error) {
+	return k.stats.Directories(ctx, setAside)
 }

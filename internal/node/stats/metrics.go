@@ -88,6 +88,7 @@ func (p *Provider) Agent() http.Handler {
 	return page(p.cfg.Log, func(ctx context.Context, s *samples) {
 		agentMetrics(s, p.summaryOrNil(ctx, false))
 		p.volumeMetrics(s)
+		directoryMetrics(s, p.storedUsage())
 	}, also...)
 }
 

@@ -16,6 +16,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
+
+	"github.com/proa-project/proa/internal/kube/volumeusage"
+	"github.com/proa-project/proa/internal/sys/beneath"
 )
 
 const (
@@ -54,6 +57,10 @@ type Config struct {
 	// VolumePlugin names the type of a pod's volume, and reports whether it is mounted. If nil, volumes are not
 	// counted.
 	VolumePlugin func(pod *v1.Pod, volume string) (name string, mounted bool)
+	// Directories returns the directories of the storage directory, and the paths of other volumes, which OpenPath
+	// opens. If nil, none are measured.
+	Directories func() (stored, others []volumeusage.Directory, err error)
+	OpenPath    func(path string) (*beneath.Handle, error)
 	// AgentMetrics are served at /metrics in addition to the sampled metrics. May be nil.
 	AgentMetrics prometheus.Gatherer
 	// ReadCgroup returns the usage of a cgroup. If nil, there are no system containers.
@@ -86,7 +93,10 @@ type Provider struct {
 	images    *sampler[*Usage]
 	disks     *sampler[PodDisk]
 	claims    *sampler[*FileSystem]
-	listings  singleflight.Group // of claims, by path
+	// Only stored is measured for metrics. The other paths may be on disks that sleep.
+	stored, paths, setAside *meter
+
+	listings singleflight.Group // of claims, by path
 }
 
 // sandboxStats is the runtime's response.
@@ -108,6 +118,9 @@ func New(cfg Config) (*Provider, error) {
 		cfg: cfg, started: time.Now(), images: newSampler[*Usage](patience),
 		sandboxes: newSampler[sandboxStats](patience), disks: newSampler[PodDisk](patience), claims: newSampler[*FileSystem](claimTimeout),
 	}
+	p.stored = newMeter(cfg.DataDir, openStored)
+	p.paths = newMeter(cfg.DataDir, cfg.OpenPath)
+	p.setAside = newMeter(cfg.DataDir, beneath.Pin)
 	p.sandboxes.maxStale = maxStale
 	p.images.maxStale = maxStale
 	p.disks.maxStale = maxStale
@@ -217,6 +230,7 @@ func (p *Provider) addDisk(ctx context.Context, in *Input) error {
 		in.Images = p.images.get(map[string]func() *Usage{"": read})[""]
 	}
 	in.PodDisks, in.Claims = p.podDisks(in.Pods), p.claimFileSystems(in.Pods)
+	in.Stored = p.storedUsage()
 	return nil
 }
 

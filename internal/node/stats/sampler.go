@@ -61,6 +61,18 @@ func (s *sampler[V]) get(reads map[string]func() V) map[string]V {
 	return values
 }
 
+// isCurrent reports whether the values of all keys were valid at the given time, or have been read since.
+func (s *sampler[V]) isCurrent(reads map[string]func() V, at time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key := range reads {
+		if s.samples[key].validUntil.Before(at) {
+			return false
+		}
+	}
+	return true
+}
+
 func (s *sampler[V]) update(key string, read func() V) {
 	began := time.Now()
 	next := sample[V]{value: read()}

@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
+
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 )
 
 // Labels that node agents put on sandboxes and containers.
@@ -36,6 +38,8 @@ type Input struct {
 	Images          *Usage
 	// PodDisks holds the disk usage of pods, by UID.
 	PodDisks map[string]PodDisk
+	// Stored has the directories of the built-in storage class, whose usage replaces that of their file system.
+	Stored []volumeusage.Directory
 	// Claims holds the usage of PersistentVolumeClaim volumes, keyed by pod UID and then by volume name.
 	Claims map[string]map[string]FileSystem
 }
@@ -152,7 +156,8 @@ func podStats(in Input, sandbox *runtimeapi.PodSandboxStats, pod *v1.Pod) statsa
 	}
 	for _, vol := range volumes(pod) {
 		if claim, ok := in.Claims[meta.GetUid()][vol.Name]; ok {
-			out.VolumeStats = append(out.VolumeStats, statsapi.VolumeStats{Name: vol.Name, PVCRef: claimOf(pod, &vol), FsStats: *fileSystem(at, &claim)})
+			stats := statsapi.VolumeStats{Name: vol.Name, PVCRef: claimOf(pod, &vol), FsStats: *fileSystem(at, &claim)}
+			out.VolumeStats = append(out.VolumeStats, withOwnUsage(stats, in.Stored))
 			continue
 		}
 		used, ok := disk.Volumes[vol.Name]

@@ -25,8 +25,13 @@ func (u *Usage) Add(other Usage) {
 // container could evade its limit by provoking an error.
 func Measure(ctx context.Context, root string) (Usage, error) {
 	var total Usage
-	linked := map[fileID]bool{}
-	err := walkEntries(ctx, root, func(e entry) error {
+	err := walkEntries(ctx, root, total.count(map[fileID]bool{}))
+	return total, err
+}
+
+// count returns a function that adds entries to u. It notes files with several links in linked.
+func (u *Usage) count(linked map[fileID]bool) func(entry) error {
+	return func(e entry) error {
 		var stat unix.Stat_t
 		if err := unix.Fstatat(e.parent, e.name, &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 			return &fs.PathError{Op: "stat", Path: e.name, Err: err}
@@ -38,9 +43,16 @@ func Measure(ctx context.Context, root string) (Usage, error) {
 			linked[id] = true
 		}
 		// st_blocks counts units of 512 bytes, whatever the block size is (stat(2)).
-		total.Add(Usage{Bytes: uint64(stat.Blocks) * 512, Inodes: 1})
+		u.Add(Usage{Bytes: uint64(stat.Blocks) * 512, Inodes: 1})
 		return nil
-	})
+	}
+}
+
+// Measure is like the function of that name, for a directory that is already pinned.
+func (h *Handle) Measure(ctx context.Context) (Usage, error) {
+	var total Usage
+	w := walker{visit: total.count(map[fileID]bool{})}
+	err := w.runAt(ctx, h.path(), ".")
 	return total, err
 }
 

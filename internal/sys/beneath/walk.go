@@ -74,14 +74,19 @@ type fileID struct{ device, inode uint64 }
 
 func (w *walker) run(ctx context.Context, root string) error {
 	root = filepath.Clean(root)
-	parent, err := os.OpenFile(filepath.Dir(root), unix.O_PATH|unix.O_DIRECTORY, 0)
+	return w.runAt(ctx, filepath.Dir(root), filepath.Base(root))
+}
+
+// runAt walks the tree with the given name in dir.
+func (w *walker) runAt(ctx context.Context, dir, root string) error {
+	parent, err := os.OpenFile(dir, unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {
 		w.fail(err)
 		return w.err
 	}
 	w.stack = []level{{dir: parent}}
 	defer w.closeAll()
-	w.add(filepath.Base(root))
+	w.add(root)
 	for ctx.Err() == nil {
 		switch top := w.top(); {
 		case len(top.subdirs) > 0:

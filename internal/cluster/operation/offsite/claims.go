@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,4 +89,10 @@ func summarize(claims []control.BackupClaim) string {
 		names = append(names[:maxNamed], "and others")
 	}
 	return strings.Join(names, ", ")
+}
+
+func (s Schedule) stored(ctx context.Context, a attempt, claims []backup.Claim) {
+	if s.Stored != nil {
+		s.Stored(ctx, a.Time, claims)
+	}
 }

@@ -59,6 +59,8 @@ func (s Schedule) attemptLocally(ctx context.Context, r *record) error {
 		return err
 	}
 
+	s.stored(ctx, r.Running, claims)
+
 	// The inventory describes the bucket, which has not changed.
 	copies := r.Copies
 	*r = r.succeed(s.Settings, o, claims)

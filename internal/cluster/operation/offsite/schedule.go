@@ -54,6 +54,8 @@ type Schedule struct {
 	// missing or inconsistent, where possible before it writes anything. It stores the volumes in the repository that
 	// open returns, unless either is nil.
 	Write func(_ context.Context, _ io.Writer, _ Contents, open func() (*backup.Increment, error)) ([]backup.Claim, error)
+	// Stored, if set, receives the start time and the records of each backup that is complete in its storage.
+	Stored func(context.Context, time.Time, []backup.Claim)
 	// Retirements returns how often the cluster has retired its keys.
 	Retirements func() int
 	Now         func() time.Time

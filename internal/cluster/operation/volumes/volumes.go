@@ -1,4 +1,4 @@
-// Package volumes lists a cluster's PersistentVolumes, and collects their data from all nodes for a backup.
+// Package volumes lists a cluster's PersistentVolumes with their usage, and collects their data from all nodes for a backup.
 package volumes
 
 import (

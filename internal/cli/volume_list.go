@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/proa-project/proa/internal/cli/command"
+	"github.com/proa-project/proa/internal/cluster/operation/volumes"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+func (h onHost) VolumeList(ctx context.Context, opts command.VolumeListOptions, _ []string) error {
+	access, err := openAccess(ctx, h.find, opts.Kubeconfig)
+	if err != nil {
+		return err
+	}
+	if err := access.RequireAPI(); err != nil {
+		return err
+	}
+	overview, err := volumes.Survey(ctx, access)
+	if err != nil {
+		return err
+	}
+
+	for _, node := range slices.Sorted(maps.Keys(overview.Unreachable)) {
+		fmt.Fprintf(h.progress, "Warning: the usage on node %s is unknown: %s\n", node, printable.Line(overview.Unreachable[node]))
+	}
+	if opts.Output == command.JSON {
+		return command.WriteJSON(h.out, overview)
+	}
+	if len(overview.Volumes) == 0 {
+		fmt.Fprintln(h.progress, "The cluster has no claims or volumes")
+	}
+	return cmp.Or(printVolumes(h.out, overview.Volumes, time.Now()), printUnowned(h.out, overview.Unowned))
+}
+
+func printVolumes(w io.Writer, rows []volumes.Row, now time.Time) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(t, "CLAIM\tSTATUS\tNODE\tUSED\tREQUESTED\tLAST BACKUP\tVOLUME")
+	for _, r := range rows {
+		used, requested, backup := "-", "-", "never"
+		if r.Used != nil {
+			used = bytesText(int64(*r.Used))
+		}
+		if r.Claim != "" {
+			requested = bytesText(int64(r.Requested))
+		}
+		if !r.LastBackup.IsZero() {
+			backup = duration.HumanDuration(max(now.Sub(r.LastBackup), 0)) + " ago"
+		}
+		printRow(t, cmp.Or(r.Claim, "-"), r.Status, cmp.Or(r.Node, "-"), used, requested, backup, cmp.Or(r.Volume, "-"))
+	}
+	return t.Flush()
+}
+
+func printUnowned(w io.Writer, dirs []volumes.Unowned) error {
+	if len(dirs) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w, "\nNo volume owns these directories:")
+	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(t, "NODE\tUSED\tPATH")
+	for _, d := range dirs {
+		used, path := "-", d.Path
+		if d.Known() {
+			used = bytesText(int64(d.Bytes))
+		}
+		if d.SetAside {
+			path += " (set aside by a restore)"
+		}
+		printRow(t, d.Node, used, path)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,36 @@
+// Package volumeusage describes the directories in which a node keeps the data of volumes. `proa volume ls`, `proa why`,
+// the dashboard and the metrics all show this one report.
+package volumeusage
+
+import "time"
+
+// Directory is the data of a PersistentVolume on a node, or a directory that no volume owns.
+type Directory struct {
+	Path string `json:"path"`
+	// Volume is the name of the PersistentVolume that owns the directory, or "" if none does.
+	Volume string `json:"volume,omitempty"`
+	// Claim is the NAMESPACE/NAME of the volume's claim, and Requested the bytes that it requests.
+	Claim     string `json:"claim,omitempty"`
+	Requested uint64 `json:"requestedBytes,omitempty"`
+	// SetAside marks a directory with what a restore has replaced. Backups omit it.
+	SetAside bool `json:"setAside,omitempty"`
+
+	Usage
+}
+
+// Usage is the result of a measurement. It is zero until the first one has finished.
+type Usage struct {
+	Measured time.Time `json:"measured,omitzero"`
+	Bytes    uint64    `json:"usedBytes"`
+	Inodes   uint64    `json:"usedInodes"`
+	// OnNodeDisk is set if the directory is on the filesystem that eviction watches.
+	OnNodeDisk bool `json:"onNodeDisk,omitempty"`
+	// Problem is why the directory could not be opened.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Known reports whether the usage has figures.
+func (u Usage) Known() bool { return !u.Measured.IsZero() && u.Problem == "" }
+
+// OverRequest reports whether a claim's volume holds more than the claim requests.
+func (d Directory) OverRequest() bool { return d.Requested > 0 && d.Bytes > d.Requested }
