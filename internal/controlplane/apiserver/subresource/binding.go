@@ -49,7 +49,7 @@ func (b Binding) Create(ctx context.Context, name string, obj runtime.Object, ch
 		return nil, apierrors.NewBadRequest("name in URL does not match name in Binding object")
 	}
 	if errs := checkBinding(binding); len(errs) > 0 {
-		return nil, apierrors.NewInvalid(schema.GroupKind{Kind: "Binding"}, name, errs)
+		return nil, errs.ToAggregate() // status 500, as upstream
 	}
 	if check != nil {
 		if err := check(ctx, binding.DeepCopy()); err != nil {
@@ -64,20 +64,21 @@ func (b Binding) Create(ctx context.Context, name string, obj runtime.Object, ch
 }
 
 // checkBinding validates the target, and the labels and annotations that the pod is to receive.
-func checkBinding(b *corev1.Binding) field.ErrorList {
+func checkBinding(b *corev1.Binding) (errs field.ErrorList) {
 	metadata, target := field.NewPath("metadata"), field.NewPath("target")
-	errs := validation.ValidateAnnotations(b.Annotations, metadata.Child("annotations"))
-	errs = append(errs, metavalidation.ValidateLabels(b.Labels, metadata.Child("labels"))...)
-	if b.Target.Kind != "" && b.Target.Kind != "Node" {
+	isNode := b.Target.Kind == "" || b.Target.Kind == "Node"
+	if !isNode {
 		errs = append(errs, field.NotSupported(target.Child("kind"), b.Target.Kind, []string{"Node", "<empty>"}))
 	}
 	if b.Target.Name == "" {
-		return append(errs, field.Required(target.Child("name"), ""))
+		errs = append(errs, field.Required(target.Child("name"), ""))
+	} else if isNode {
+		for _, message := range validation.NameIsDNSSubdomain(b.Target.Name, false) {
+			errs = append(errs, field.Invalid(target.Child("name"), b.Target.Name, message))
+		}
 	}
-	for _, message := range validation.NameIsDNSSubdomain(b.Target.Name, false) {
-		errs = append(errs, field.Invalid(target.Child("name"), b.Target.Name, message))
-	}
-	return errs
+	errs = append(errs, validation.ValidateAnnotations(b.Annotations, metadata.Child("annotations"))...)
+	return append(errs, metavalidation.ValidateLabels(b.Labels, metadata.Child("labels"))...)
 }
 
 // assign stores the bound pod, and decodes it into bound.

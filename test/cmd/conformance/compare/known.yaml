@@ -19,7 +19,7 @@
   match: '^v1/Pod POST a with spec\.resources\S* = (\{}|–|\[]) \| \.status\.qosClass \| BestEffort \| Burstable$'
   reason: Empty pod-level resources hid the containers' requests, a bug that 1.37 fixed. The class must match the one that the node agent enforces.
 - versions: 1.34 1.35 1.36
-  match: '^v1/Pod POST a/binding with target\.name = \S+ \| code 422, not 201'
+  match: '^v1/Pod POST a/binding with target\.name = \S+ \| code 500, not 201'
   reason: A binding to an invalid node name stored a pod that failed validation from then on.
 - versions: 1.34 1.35 1.36
   match: '^omitted claim statuses: 2, .* \| \.status\.resourceClaimStatuses \| – '
