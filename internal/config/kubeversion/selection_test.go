@@ -91,7 +91,7 @@ func TestChangesOfACluster(t *testing.T) {
 
 // After Oldest is raised, this test names the rows to delete.
 func TestEveryFactSeparatesTheOldestVersionFromTheLatest(t *testing.T) {
-	for _, kind := range []Kind{Resource, Field, Rule, Plugin, Role, Enum, Required, Optional} {
+	for _, kind := range []Kind{Resource, Field, Rule, Plugin, Role, Enum, Required, Optional, Atomic, Renamed} {
 		for _, f := range Facts(kind) {
 			if (API{minor: Oldest}).holds(f) || !(API{}).holds(f) {
 				t.Errorf("%s %s does not", kind, f.Subject)

@@ -30,6 +30,8 @@ const (
 	Enum         Kind = "enum"
 	Required     Kind = "required"
 	Optional     Kind = "optional"
+	Atomic       Kind = "atomic"
+	Renamed      Kind = "renamed"
 )
 
 // Fact is a row of the table.

@@ -189,6 +189,20 @@ func TestGateDoesNotRequireAFieldOfALaterVersion(t *testing.T) {
 	s.expect("POST /apis/storage.k8s.io/v1/csidrivers", `{"metadata": {"name": "d"}}`, "201 ", "preventPodSchedulingIfMissing")
 }
 
+func TestSchemasFollowTheVersion(t *testing.T) {
+	t.Parallel()
+	const event = `{"metadata": {"name": "e"}, "involvedObject": {"namespace": "default"}, "series": {"count": 2}}`
+	const create, jobs = "POST /api/v1/namespaces/default/events", "GET /openapi/v3/apis/batch/v1"
+
+	s := startEmulating(t, &kubeversion.Selection{Version: "1.37"})
+	s.expect(create, event, `"f:series":{".":{},"f:count":{},"f:lastObservedTime":{}}`)
+	s.expect(jobs, "", `"io.k8s.api.scheduling.v1alpha3.TopologyConstraint":`, "scheduling.v1.")
+
+	s = startEmulating(t, &kubeversion.Selection{Version: "1.38"})
+	s.expect(create, event, `"f:series":{}`)
+	s.expect(jobs, "", `"io.k8s.api.scheduling.v1.WorkloadTopologyConstraint":`, "scheduling.v1alpha3.")
+}
+
 func TestFractionalCapacityFollowsItsGate(t *testing.T) {
 	t.Parallel()
 	const path = " /apis/resource.k8s.io/v1/resourceslices"

@@ -117,7 +117,7 @@ func (s *Server) build(context.Context) (err error) {
 	if s.scheme, err = newScheme(s.config.Resources); err != nil {
 		return err
 	}
-	s.converter = openapi.NewConverter(s.scheme.Scheme)
+	s.converter = openapi.NewConverter(s.scheme.Scheme, s.emulator.GranularSchemas()...)
 	go func() { // warm up in the background, on a CPU that is otherwise idle during startup
 		_ = s.converter.Warm() // Run reports the error
 		prepareFirstPod()

@@ -1,6 +1,7 @@
 package emulation
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/config/kubeversion"
 )
 
-// editSchemas gives decoded OpenAPI schemas the fields, enums and required marks of the API.
+// editSchemas gives decoded OpenAPI schemas the names, fields, enums and marks of the API.
 func (e *Emulator) editSchemas(schemas map[string]any) {
 	for _, name := range e.unknown.names {
 		schema, key := schemaOf(schemas, name)
@@ -33,9 +34,27 @@ func (e *Emulator) editSchemas(schemas map[string]any) {
 		schema, key := schemaOf(schemas, "resource.v1.DeviceCounterConsumption.counters")
 		renameReferences(child(child(schema, "properties"), key), ".CounterRequirement", ".Counter")
 	}
+	for _, name := range e.GranularSchemas() {
+		delete(child(schemas, name), "x-kubernetes-map-type")
+	}
+	for _, f := range e.api.Missing(kubeversion.Renamed) {
+		from, to, _ := strings.Cut(f.Subject, ",")
+		renameReferences(schemas, from, to)
+		for _, name := range slices.Collect(maps.Keys(schemas)) {
+			schemas[strings.Replace(name, from, to, 1)] = schemas[name] // EditDocument drops the unused name
+		}
+	}
 }
 
-// renameReferences replaces a suffix of the references in a part of a schema.
+// GranularSchemas returns the names of the atomic structs whose fields have their own managers in this API.
+func (e *Emulator) GranularSchemas() (names []string) {
+	for _, f := range e.api.Missing(kubeversion.Atomic) {
+		names = append(names, "io.k8s.api."+f.Subject)
+	}
+	return names
+}
+
+// renameReferences replaces a part of the references in a part of a document.
 func renameReferences(value any, from, to string) {
 	switch value := value.(type) {
 	case []any:
@@ -46,8 +65,8 @@ func renameReferences(value any, from, to string) {
 		for _, item := range value {
 			renameReferences(item, from, to)
 		}
-		if ref, ok := value["$ref"].(string); ok && strings.HasSuffix(ref, from) {
-			value["$ref"] = strings.TrimSuffix(ref, from) + to
+		if ref, ok := value["$ref"].(string); ok {
+			value["$ref"] = strings.Replace(ref, from, to, 1)
 		}
 	}
 }

@@ -19,21 +19,30 @@ import (
 // Converter is the server-side apply type converter for every kind in a scheme. Initialization takes about 50 ms, so it
 // is deferred until the first use. Warm can trigger it earlier, in the background.
 type Converter struct {
-	scheme *runtime.Scheme
-	once   sync.Once
-	c      managedfields.TypeConverter
-	err    error
-	types  sync.Map // caches the *typed.TypedValue of an empty object, keyed by schema.GroupVersionKind
+	scheme   *runtime.Scheme
+	granular []string
+	once     sync.Once
+	c        managedfields.TypeConverter
+	err      error
+	types    sync.Map // caches the *typed.TypedValue of an empty object, keyed by schema.GroupVersionKind
 }
 
 var _ managedfields.TypeConverter = (*Converter)(nil)
 
-// NewConverter returns a converter for the types of s.
-func NewConverter(s *runtime.Scheme) *Converter { return &Converter{scheme: s} }
+// NewConverter returns a converter for the types of s. It merges the granular schemas field by field, also if they are atomic.
+func NewConverter(s *runtime.Scheme, granular ...string) *Converter {
+	return &Converter{scheme: s, granular: granular}
+}
 
 // Warm creates the converter, or waits for it if creation is in progress.
 func (c *Converter) Warm() error {
-	c.once.Do(func() { c.c, c.err = managedfields.NewTypeConverter(schemas(c.scheme), false) })
+	c.once.Do(func() {
+		all := schemas(c.scheme)
+		for _, name := range c.granular {
+			delete(all[name].Extensions, "x-kubernetes-map-type")
+		}
+		c.c, c.err = managedfields.NewTypeConverter(all, false)
+	})
 	return c.err
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // compareSurface compares what both servers publish: their version, discovery, and the paths of OpenAPI and its
-// fields, with their enums and whether they are required.
+// fields, with their enums, whether they are required, and how server-side apply merges them.
 func compareSurface(ctx context.Context, servers pair, known knownDifferences) error {
 	official, own := surface{sets.New[string](), servers.official}, surface{sets.New[string](), servers.own}
 	if err := errors.Join(official.readDiscovery(ctx), own.readDiscovery(ctx), official.readOpenAPI(ctx), own.readOpenAPI(ctx)); err != nil {
@@ -83,10 +83,18 @@ func (s surface) readOpenAPI(ctx context.Context) error {
 	return err
 }
 
+// property is what is compared of a field's schema.
+type property struct {
+	Enum     []string
+	ListType string   `json:"x-kubernetes-list-type"`
+	Keys     []string `json:"x-kubernetes-list-map-keys"`
+}
+
 func (s surface) readDocument(ctx context.Context, format, name string) error {
 	type types map[string]struct {
-		Properties map[string]struct{ Enum []string }
+		Properties map[string]property
 		Required   []string
+		MapType    string `json:"x-kubernetes-map-type"`
 	}
 	var document struct {
 		Paths       map[string]struct{}
@@ -101,12 +109,18 @@ func (s surface) readDocument(ctx context.Context, format, name string) error {
 	}
 	for _, all := range []types{document.Definitions, document.Components.Schemas} {
 		for name, t := range all {
+			if t.MapType == "atomic" {
+				s.Insert(format + " atomic type " + name)
+			}
 			for field, p := range t.Properties {
 				line := format + " field " + name + "." + field
 				if slices.Contains(t.Required, field) {
 					line += " required"
 				}
 				s.Insert(strings.Join(append([]string{line}, p.Enum...), " "))
+				if p.ListType == "map" || p.ListType == "set" {
+					s.Insert(fmt.Sprint(format, " field ", name, ".", field, " merged by ", p.Keys))
+				}
 			}
 		}
 	}
