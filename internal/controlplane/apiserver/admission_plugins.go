@@ -55,6 +55,8 @@ func (s *Server) simplePlugins(a authorizer.Authorizer, c *admit.Settings) map[s
 	if !s.config.API.Lacks(kubeversion.Plugin, "NodeAllocatableDevices") {
 		declared = append(declared, admit.AllocatableDevices(node, lister[*corev1.Node](s, "nodes")))
 	}
+	runtimeClass := getter[*nodev1.RuntimeClass](s, "runtimeclasses.node.k8s.io")
+	rejectsEmptyOverhead := s.config.API.Lacks(kubeversion.Plugin, "EmptyOverheadIgnored")
 	return map[string][]admission.Interface{
 		"AlwaysAdmit":                          nil,
 		"AlwaysPullImages":                     {admit.AlwaysPullImages()},
@@ -83,7 +85,7 @@ func (s *Server) simplePlugins(a authorizer.Authorizer, c *admit.Settings) map[s
 		"PodTolerationRestriction":             {admit.PodTolerationRestriction(c.Tolerations, s.latestNamespace)},
 		"PodTopologyLabels":                    {admit.NewPodTopologyLabels(s.informedNode())},
 		"Priority":                             {admit.Priority(getter[*schedulingv1.PriorityClass](s, priorityClasses), priorities), admit.SingleDefaultPriorityClass(priorities)},
-		"RuntimeClass":                         {admit.RuntimeClass(getter[*nodev1.RuntimeClass](s, "runtimeclasses.node.k8s.io"))},
+		"RuntimeClass":                         {admit.RuntimeClass(runtimeClass, rejectsEmptyOverhead)},
 		"ServiceAccount":                       {admit.ServiceAccount(s.serviceAccount)},
 		"StorageObjectInUseProtection":         {admit.ProtectClaimsInUse(), admit.ProtectVolumesInUse(), admit.ProtectVolumeAttributesClassesInUse()},
 		"TaintNodesByCondition":                {admit.TaintNewNodes()},

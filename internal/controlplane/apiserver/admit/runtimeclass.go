@@ -15,8 +15,8 @@ import (
 )
 
 // RuntimeClass sets a pod's overhead, node selector and tolerations from its
-// RuntimeClass.
-func RuntimeClass(get func(ctx context.Context, name string) (*nodev1.RuntimeClass, error)) admission.Interface {
+// RuntimeClass. With emptyIsSet, as before 1.38, an empty overhead needs a class that has one.
+func RuntimeClass(get func(ctx context.Context, name string) (*nodev1.RuntimeClass, error), emptyIsSet bool) admission.Interface {
 	class := func(ctx context.Context, r Request[*corev1.Pod]) (*nodev1.RuntimeClass, error) {
 		name := r.Object.Spec.RuntimeClassName
 		if name == nil || *name == "" {
@@ -41,10 +41,11 @@ func RuntimeClass(get func(ctx context.Context, name string) (*nodev1.RuntimeCla
 			if err != nil {
 				return err
 			}
-			switch has := c != nil && c.Overhead != nil && len(c.Overhead.PodFixed) > 0; {
-			case has && !equality.Semantic.DeepEqual(c.Overhead.PodFixed, r.Object.Spec.Overhead):
+			overhead := r.Object.Spec.Overhead
+			switch has := c != nil && c.Overhead != nil && (len(c.Overhead.PodFixed) > 0 || emptyIsSet); {
+			case has && !equality.Semantic.DeepEqual(c.Overhead.PodFixed, overhead):
 				return forbid(r, errOverhead)
-			case !has && len(r.Object.Spec.Overhead) > 0:
+			case !has && (len(overhead) > 0 || emptyIsSet && overhead != nil):
 				return forbid(r, errors.New("pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"))
 			}
 			return nil

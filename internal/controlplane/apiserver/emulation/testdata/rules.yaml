@@ -485,6 +485,11 @@
   want: ^201
   requests:
   - {send: "POST /api/v1/namespaces/limited/pods?dryRun=All", body: {metadata: {name: p}, spec: {resources: {requests: {cpu: "1"}}, containers: *containers}}}
+- name: EmptyOverheadIgnored
+  version: "1.37"
+  want: ^403 .*Pod Overhead set without
+  requests:
+  - {send: "POST /api/v1/namespaces/default/pods?dryRun=All", body: {metadata: {name: p}, spec: {overhead: {}, containers: *containers}}}
 - name: pod-certificate-mldsa
   version: "1.37"
   want: ^422 .*keyType
