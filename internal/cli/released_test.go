@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Each line of the file is a command and its flags. Add those of each release, and never remove one.
+// Each line of the file is a command and its flags. Add those of each release.
+// Remove one only if users gain from the break, and CHANGELOG.md has its upgrade step.
 func TestReleasedCommandsAndFlagsStillParse(t *testing.T) {
 	released, err := os.ReadFile("testdata/released-commands.txt")
 	if err != nil {

@@ -91,13 +91,9 @@ func TestDownloadToTheLauncherLeavesProaIntact(t *testing.T) {
 	h := newHost(t)
 	path := expect(t, h, "path", "/kind\nexit 0")
 
-	for _, earlierRelease := range []func(string, string) error{os.Symlink, os.Link} {
-		check(t, os.Remove(path), earlierRelease(h.Executable, path))
-		expect(t, h, "env", filepath.Dir(path))
-		check(t, os.WriteFile(path, []byte("download"), 0o755))
-		if content(t, h.Executable) != fakeProa {
-			t.Fatal("proa was overwritten")
-		}
+	check(t, os.WriteFile(path, []byte("download"), 0o755))
+	if content(t, h.Executable) != fakeProa {
+		t.Fatal("proa was overwritten")
 	}
 
 	expect(t, h, "path", versionEnv)

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,12 +39,8 @@ func (h Host) newExportKubeconfig() *cobra.Command {
 
 // server returns the API server's address or URL.
 func (c *cluster) server(internal bool) string {
-	if internal && c.setting(nodeNames) == "true" {
+	if internal {
 		return fmt.Sprintf("https://%s:%d", c.setting("node-name"), settings.DefaultAPIPort)
-	}
-	// The clusters of earlier releases lack that setting.
-	if pods, err := netip.ParsePrefix(strings.Split(c.setting("cluster-cidr"), ",")[0]); err == nil && internal {
-		return pods.Addr().Next().String() // the first node's cluster address
 	}
 	if !c.onHost() { // the settings come from the container
 		return cmp.Or(c.APIServer, "127.0.0.1")
@@ -56,6 +50,11 @@ func (c *cluster) server(internal bool) string {
 
 // access issues an administrator's credential.
 func (c *cluster) access(ctx context.Context, internal bool) (kubeconfig.Access, error) {
+	if internal && c.setting(nodeNames) != "true" {
+		return kubeconfig.Access{}, fmt.Errorf("the pods of %q do not resolve its nodes' names: run `proa up --name %s --%s` first",
+			c.kindName, c.Name, nodeNames)
+	}
+
 	text, err := c.output(ctx, nil, "kubeconfig", "--server", c.server(internal))
 	if err != nil {
 		return kubeconfig.Access{}, err

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -63,7 +62,7 @@ func (h Host) launcher() (string, error) {
 	}
 
 	switch present, err := trust.ReadFile(path); {
-	case err != nil || fspath.Same(path, h.Executable): // earlier releases made a link
+	case err != nil:
 	case bytes.Equal(present, content):
 		return path, nil
 	case runtime.GOOS != "windows": // there, every upgrade changes the content

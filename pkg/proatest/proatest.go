@@ -33,8 +33,6 @@ type Cluster struct {
 	server    *server
 	namespace string
 	path      string // path of the kubeconfig file
-
-	differences *apiDifferences // nil without Strict
 }
 
 // Option changes the cluster that [Start] starts.
@@ -140,11 +138,7 @@ func newCluster(t testing.TB, s *server, namespace string) *Cluster {
 
 // Config returns a client configuration with administrator permissions.
 func (c *Cluster) Config() *rest.Config {
-	config := rest.CopyConfig(c.server.config)
-	if c.differences != nil {
-		config.WarningHandler = c.differences
-	}
-	return config
+	return rest.CopyConfig(c.server.config)
 }
 
 // Kubeconfig returns the path of a kubeconfig file with administrator permissions.

@@ -3,23 +3,20 @@ package proatest
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/rest"
 )
 
 // eventDelay allows for the events of a test's last action, which components write in the background.
 const eventDelay = 500 * time.Millisecond
 
 // Strict fails a test, when it ends, for everything that worked only because the cluster is proa: each event with the
-// reason OnlyOnProa, and each such API warning to a client that keeps the WarningHandler of [Cluster.Config].
+// reason OnlyOnProa.
 // except names the differences to accept, as in the brackets of their messages: Strict("VolumeUpdate").
 // With [Main], only the test's namespace is checked. The events come from nodes and controllers, which [APIOnly] omits.
 func Strict(except ...string) Option {
@@ -43,14 +40,13 @@ func (s *strictness) enforce(c *Cluster) {
 		c.t.Fatalf("proatest: watch events: %v", err)
 	}
 
-	c.differences = &apiDifferences{}
 	c.t.Cleanup(func() {
 		time.Sleep(eventDelay)
 		events, err := finish()
 		if err != nil {
 			c.t.Errorf("proatest: list events: %v", err)
 		}
-		if lines := s.violations(events, c.differences.all()); len(lines) > 0 {
+		if lines := s.violations(events); len(lines) > 0 {
 			c.t.Errorf("proatest: this works only on proa:\n%s", strings.Join(lines[:min(len(lines), linesShown)], "\n"))
 		}
 	})
@@ -88,8 +84,7 @@ func collectDifferences(client corev1.EventInterface) (finish func() ([]v1.Event
 	}, nil
 }
 
-func (s *strictness) violations(events []v1.Event, warnings []string) []string {
-	lines := slices.Clone(warnings)
+func (s *strictness) violations(events []v1.Event) (lines []string) {
 	for _, event := range events {
 		o := event.InvolvedObject
 		lines = append(lines, fmt.Sprintf("%s %s/%s: %s", o.Kind, o.Namespace, o.Name, event.Message))
@@ -99,24 +94,4 @@ func (s *strictness) violations(events []v1.Event, warnings []string) []string {
 	}
 	slices.Sort(lines)
 	return slices.Compact(lines)
-}
-
-var differenceMessage = regexp.MustCompile(`: proa .*\. Kubernetes .*\[\w+\]$`)
-
-// apiDifferences is a rest.WarningHandler that collects the warnings about what works only on proa, and logs the others.
-type apiDifferences struct{ seen sync.Map }
-
-func (d *apiDifferences) HandleWarningHeader(code int, agent, text string) {
-	if differenceMessage.MatchString(text) {
-		d.seen.Store(text, nil)
-	} else {
-		rest.WarningLogger{}.HandleWarningHeader(code, agent, text)
-	}
-}
-
-func (d *apiDifferences) all() (warnings []string) {
-	for text := range d.seen.Range {
-		warnings = append(warnings, text.(string))
-	}
-	return warnings
 }

@@ -1,7 +1,6 @@
 package proatest_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -37,25 +36,5 @@ func TestStrictFailsOnDifferencesThatAreNotExcepted(t *testing.T) {
 		if _, err := clientOf(t, c.Config()).CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-func TestStrictFailsOnSelectorsThatKubernetesRejects(t *testing.T) {
-	hosttest.Need(t, "a built bin/proa")
-	log := &errorLog{TB: t}
-	t.Cleanup(func() {
-		if strings.Count(log.text, "[FieldSelector]") != 3 || strings.Contains(log.text, "persistentvolumes:") {
-			t.Errorf("got %q", log.text)
-		}
-	})
-
-	client := clientOf(t, proatest.Start(log, proatest.APIOnly(), proatest.Strict()).Config())
-	by := func(selector string) metav1.ListOptions { return metav1.ListOptions{FieldSelector: selector} }
-	_, portableErr := client.CoreV1().PersistentVolumes().List(t.Context(), by("metadata.name=a"))
-	_, listErr := client.CoreV1().Namespaces().List(t.Context(), by("status.phase=Active,name!=a"))
-	_, watchErr := client.AppsV1().ReplicaSets("").Watch(t.Context(), by("status.replicas=0"))
-	deleteErr := client.CoreV1().PersistentVolumeClaims("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, by("name=a"))
-	if err := errors.Join(portableErr, listErr, watchErr, deleteErr); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -28,7 +28,7 @@ func stop(ctx context.Context, l layout.Layout, purge, graceful bool, wait contr
 	if graceful {
 		held, release := context.WithCancel(ctx)
 		defer release()
-		// A server that is dead, hangs or is too old leaves its pods to cleanup.StopPods.
+		// A server that is dead or hangs leaves its pods to cleanup.StopPods.
 		if err := control.Dial(l.Control()).StopPods(held, "", wait); err != nil && ctx.Err() != nil {
 			return errors.New("interrupted; the server exits when its pods have stopped. Repeat this command to remove the rest")
 		}

@@ -9,20 +9,16 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/core"
 )
 
-// TestSelectableFields holds the fields that selectors support, besides name and namespace, against those of upstream
-// v1.37.2 and a few that have been supported from the first release on.
+// TestSelectableFields holds the fields that selectors support, besides name and namespace, against those of upstream.
 func TestSelectableFields(t *testing.T) {
 	want := map[string]string{
 		"Event": "involvedObject.apiVersion involvedObject.fieldPath involvedObject.kind involvedObject.name involvedObject.namespace " +
 			"involvedObject.resourceVersion involvedObject.uid reason reportingComponent source type",
 		"Job":       "status.successful",
-		"Namespace": "name status.phase",
+		"Namespace": "status.phase",
 		"Node":      "spec.unschedulable",
 		"Pod": "spec.host spec.hostNetwork spec.nodeName spec.restartPolicy spec.schedulerName spec.serviceAccountName " +
 			"status.nominatedNodeName status.phase status.podIP status.podIPs",
-		"PersistentVolume":      "name",
-		"PersistentVolumeClaim": "name",
-		"ReplicaSet":            "status.replicas",
 		"ReplicationController": "status.replicas",
 		"Secret":                "type",
 		"Service":               "spec.clusterIP spec.type",

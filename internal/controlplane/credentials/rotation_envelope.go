@@ -24,7 +24,7 @@ type envelope struct {
 	Sealed []byte   `json:"sealed"`
 	Grants [][]byte `json:"grants"` // the Seal, encrypted to each server's public key with HPKE (RFC 9180)
 
-	plain []byte // the keyring itself, if it is from a release that had no Seal
+	plain []byte // the keyring itself, in the data and backups of releases that had no Seal
 }
 
 const grantInfo = "proa keyring seal"
@@ -33,9 +33,6 @@ func kem() hpke.KEM { return hpke.DHKEM(ecdh.X25519()) }
 
 // seal returns the value that stores k for the servers that have reported a public key.
 func seal(k pki.Keyring, servers map[string]rotationReport) ([]byte, error) {
-	if k.Seal == nil { // an older release began this rotation, and may have to finish it
-		return encrypt(k.Secret, k)
-	}
 	sealed, err := encrypt(k.Seal, k)
 	if err != nil {
 		return nil, err
@@ -44,7 +41,7 @@ func seal(k pki.Keyring, servers map[string]rotationReport) ([]byte, error) {
 	for _, r := range servers {
 		public, err := kem().NewPublicKey(r.Key)
 		if err != nil {
-			continue // an older release wrote the report
+			continue // the stored reports of earlier releases have no key
 		}
 		grant, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), []byte(grantInfo), k.Seal)
 		if err != nil {

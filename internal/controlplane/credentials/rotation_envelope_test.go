@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -76,10 +77,10 @@ func TestAServerWithoutAGrantRepeatsTheFirstStage(t *testing.T) {
 	}
 }
 
-func TestARotationWaitsForTheUpgradeOfLiveServers(t *testing.T) {
+func TestARotationWaitsForTheKeysOfLiveServers(t *testing.T) {
 	s := firstServer(t)
-	s.Servers = func() []string { return []string{"a", "older"} }
-	if _, err := s.Handle(t.Context(), Rotate); err == nil || !strings.Contains(err.Error(), "older") || s.Keys.Keyring().Epoch != 0 {
+	s.Servers = func() []string { return []string{"a", "starting"} }
+	if _, err := s.Handle(t.Context(), Rotate); err == nil || !strings.Contains(err.Error(), "starting") || s.Keys.Keyring().Epoch != 0 {
 		t.Errorf("epoch %d, %v", s.Keys.Keyring().Epoch, err)
 	}
 }
@@ -91,7 +92,19 @@ func TestTheKeyringOfAnOlderReleaseOpens(t *testing.T) {
 	checkRotation(t, err)
 	e, err := parseEnvelope(value, k.Secret)
 	checkRotation(t, err)
-	if got, err := e.open(nil, hostKey{}); err != nil || e.Epoch != 2 || got.Trust().TokenKey != k.Trust().TokenKey {
-		t.Errorf("epoch %d, %v", e.Epoch, err)
+	got, err := e.open(nil, hostKey{})
+	if err != nil || e.Epoch != 2 || got.Trust().TokenKey != k.Trust().TokenKey {
+		t.Fatalf("epoch %d, %v", e.Epoch, err)
+	}
+
+	// The rotation can be finished, even by a server that was down and has reported no key.
+	next, err := got.Next(time.Now())
+	checkRotation(t, err)
+	value, err = seal(next, map[string]rotationReport{"down": {}})
+	checkRotation(t, err)
+	e, err = parseEnvelope(value, k.Secret)
+	checkRotation(t, err)
+	if last, err := e.open(got.Seal, hostKey{}); err != nil || last.Epoch != 3 {
+		t.Errorf("got epoch %d, %v; want 3", last.Epoch, err)
 	}
 }

@@ -76,7 +76,7 @@ func decideRotation(o rotationObservation, r RotationRequest) (advance bool, hol
 func (o rotationObservation) laggingServers() (holdouts []Holdout) {
 	for _, name := range o.servers {
 		if o.reports[name].Epoch < o.epoch {
-			holdouts = append(holdouts, Holdout{"server", name, "has not loaded the keys yet; if this persists, upgrade it or see its log", true})
+			holdouts = append(holdouts, Holdout{"server", name, "has not loaded the keys yet; if this persists, see its log", true})
 		}
 	}
 	return holdouts
@@ -88,7 +88,7 @@ func (o rotationObservation) dependents() (holdouts []Holdout) {
 		switch {
 		case n.ca == o.ca:
 		case n.ready:
-			holdouts = append(holdouts, Holdout{"node", n.name, "is renewing its certificates and its pods' tokens; if this persists, upgrade it or see its log", true})
+			holdouts = append(holdouts, Holdout{"node", n.name, "is renewing its certificates and its pods' tokens; if this persists, see its log", true})
 		default:
 			remedy := "is not Ready: start it, or remove it with `proa node remove " + n.name + "`"
 			holdouts = append(holdouts, Holdout{"node", n.name, remedy, false})

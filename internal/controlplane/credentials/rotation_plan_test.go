@@ -32,7 +32,7 @@ func TestDecide(t *testing.T) {
 		{"a live server lags", state(trusting, func(o *rotationObservation) {
 			o.reports["b"] = rotationReport{Epoch: 3}
 		}), ForceRetire, false, "server b"},
-		{"an older release never reports", state(trusting, func(o *rotationObservation) {
+		{"a server has not reported", state(trusting, func(o *rotationObservation) {
 			delete(o.reports, "b")
 		}), ContinueRotation, false, "server b"},
 		{"a server is down", state(trusting, func(o *rotationObservation) {

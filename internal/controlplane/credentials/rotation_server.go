@@ -93,7 +93,7 @@ func (s *RotationServer) Handle(ctx context.Context, r RotationRequest) (Rotatio
 func (s *RotationServer) settleRecipients(ctx context.Context, o rotationObservation) error {
 	for _, name := range o.servers {
 		if o.reports[name].Key == nil {
-			return fmt.Errorf("the server %s cannot receive new keys yet: wait until it is ready, or upgrade it", name)
+			return fmt.Errorf("the server %s cannot receive new keys yet: wait until it is ready", name)
 		}
 	}
 	for name := range o.reports {

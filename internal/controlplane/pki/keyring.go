@@ -61,7 +61,7 @@ type Keyring struct {
 	Network uint32 `json:"network"`
 	// Secret authenticates the keyring in etcd. It is derived from the cluster's first CA key, and never changes.
 	Secret []byte `json:"secret"`
-	// Seal encrypts the keyring in etcd. Each rotation replaces it; older releases rotated without one.
+	// Seal encrypts the keyring in etcd. Each rotation replaces it.
 	Seal []byte `json:"seal,omitempty"`
 }
 

@@ -68,6 +68,9 @@ func ParseKeyring(data []byte) (k Keyring, err error) {
 	if !complete {
 		return k, errors.New("the keyring is incomplete")
 	}
+	if k.Seal == nil && k.Epoch > 0 { // earlier releases encrypted their keyrings with the Secret alone
+		k.Seal = k.Secret
+	}
 	return k, nil
 }
 

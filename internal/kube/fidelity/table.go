@@ -30,7 +30,6 @@ const (
 	DaylightSaving      Difference = "DaylightSaving"
 	DownwardLimit       Difference = "DownwardLimit"
 	EvictedLog          Difference = "EvictedLog"
-	FieldSelector       Difference = "FieldSelector"
 	FileInVolume        Difference = "FileInVolume"
 	GroupWithoutUser    Difference = "GroupWithoutUser"
 	ImageFileSubPath    Difference = "ImageFileSubPath"
@@ -71,11 +70,6 @@ var table = map[Difference]struct{ proa, upstream, remedy string }{
 		"returns the log of an evicted pod",
 		"has deleted its containers and their logs",
 		"read the log earlier, or collect it with an agent",
-	},
-	FieldSelector: {
-		"selects ReplicaSets by `status.replicas`, and namespaces, volumes and claims by `name`",
-		"rejects the request",
-		"use `metadata.name`, or filter in the client",
 	},
 	FileInVolume: {
 		"mounts a file inside the mount of a ConfigMap, Secret, downward API or projected volume",

@@ -22,7 +22,7 @@ const (
 const TunnelSources = "proa.dev/tunnel-sources"
 
 const (
-	// StrictEncryption is the annotation that is "true" if the node exchanges no plaintext with a node that has WireGuard.
+	// StrictEncryption is an annotation that is always "true". Without it, a node of build 90c1b20a may send plaintext.
 	StrictEncryption = "proa.dev/strict-encryption"
 	// NoWireGuard is the annotation that is "true" if the node's kernel lacks WireGuard.
 	NoWireGuard = "proa.dev/no-wireguard"
@@ -30,7 +30,7 @@ const (
 
 // PeerAnnotations returns the annotations by which other nodes reach a node.
 func PeerAnnotations() []string {
-	return []string{MachineAddress, WireGuardKey, TunnelSources, PingKey, TranslatedAddresses, StrictEncryption, NoWireGuard}
+	return []string{MachineAddress, WireGuardKey, TunnelSources, PingKey, TranslatedAddresses, NoWireGuard}
 }
 
 const (

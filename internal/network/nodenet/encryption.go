@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -13,12 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
-const (
-	// handshakeTime is how long two nodes may take, after the later one has registered, to start using WireGuard.
-	handshakeTime = 30 * time.Second
-	// maxNamed limits the nodes that the warning lists.
-	maxNamed = 5
-)
+// maxNamed limits the nodes that the warning lists.
+const maxNamed = 5
 
 // EncryptionWarning names the other hosts to which this node sends pod traffic unencrypted, or returns "".
 func (n *Network) EncryptionWarning() string {
@@ -34,19 +29,17 @@ func (n *Network) EncryptionWarning() string {
 		pods, _ := netip.ParsePrefix(other.Spec.PodCIDR) // without one, it is not a peer
 		return n.tunnel.Encrypts(pods)
 	})
-	return encryptionWarning(self, plaintext, n.tunnel.Encryption().Missing != nil, time.Now())
+	return encryptionWarning(self, plaintext, n.tunnel.Encryption().Missing != nil)
 }
 
-// encryptionWarning describes the peers that have no WireGuard session with self.
-func encryptionWarning(self *v1.Node, plaintext []*v1.Node, lacksWireGuard bool, now time.Time) string {
-	isNew := func(n *v1.Node) bool { return now.Sub(n.CreationTimestamp.Time) < handshakeTime }
+// encryptionWarning describes the peers to which self sends plaintext.
+func encryptionWarning(self *v1.Node, plaintext []*v1.Node, lacksWireGuard bool) string {
 	isLocal := func(n *v1.Node) bool { return n.Labels[nodemeta.LocalNode] != "" }
 
 	var names []string
 	for _, other := range plaintext {
-		pending := !lacksWireGuard && (isNew(self) || isNew(other))
 		sameHost := isLocal(self) || isLocal(other) // a cluster with local nodes has no other hosts
-		if nodemeta.IsReady(other) && !pending && !sameHost {
+		if nodemeta.IsReady(other) && !sameHost {
 			names = append(names, other.Name)
 		}
 	}
@@ -59,7 +52,7 @@ func encryptionWarning(self *v1.Node, plaintext []*v1.Node, lacksWireGuard bool,
 	if len(names) > maxNamed {
 		peers += fmt.Sprintf(" and %d more", len(names)-maxNamed)
 	}
-	remedy := "check that their kernels have WireGuard, and that UDP port 4790 is open"
+	remedy := "their kernels have no WireGuard. Run `modprobe wireguard` and restart proa there, or use a trusted network"
 	if lacksWireGuard {
 		remedy = "this host has no WireGuard. Run `modprobe wireguard` and restart proa, or use a trusted network"
 	}

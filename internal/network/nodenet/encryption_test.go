@@ -3,7 +3,6 @@ package nodenet
 import (
 	"strings"
 	"testing"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,16 +11,15 @@ import (
 )
 
 func TestUnencryptedTrafficBetweenHostsIsReported(t *testing.T) {
-	now := time.Now()
-	node := func(name string, age time.Duration, ready v1.ConditionStatus) *v1.Node {
+	node := func(name string, ready v1.ConditionStatus) *v1.Node {
 		return &v1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(now.Add(-age))},
+			ObjectMeta: metav1.ObjectMeta{Name: name},
 			Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: ready}}},
 		}
 	}
-	self, old := node("self", time.Hour, v1.ConditionTrue), node("old", time.Hour, v1.ConditionTrue)
-	joined, down := node("joined", time.Second, v1.ConditionTrue), node("down", time.Hour, v1.ConditionUnknown)
-	local := node("local", time.Hour, v1.ConditionTrue)
+	self, old := node("self", v1.ConditionTrue), node("old", v1.ConditionTrue)
+	joined, down := node("joined", v1.ConditionTrue), node("down", v1.ConditionUnknown)
+	local := node("local", v1.ConditionTrue)
 	local.Labels = map[string]string{nodemeta.LocalNode: "true"}
 
 	for name, c := range map[string]struct {
@@ -30,12 +28,11 @@ func TestUnencryptedTrafficBetweenHostsIsReported(t *testing.T) {
 		want           string
 	}{
 		"a host without WireGuard": {[]*v1.Node{old, joined, down}, true, "to joined, old is not encrypted: this host has no WireGuard"},
-		"a peer without a session": {[]*v1.Node{old, joined, down}, false, "to old is not encrypted: check"},
-		"a pending handshake":      {[]*v1.Node{joined}, false, ""},
+		"a peer without WireGuard": {[]*v1.Node{old, down}, false, "to old is not encrypted: their kernels have no WireGuard"},
 		"a local node":             {[]*v1.Node{local}, true, ""},
 		"many peers":               {[]*v1.Node{old, old, old, old, old, old, old}, true, "old and 2 more"},
 	} {
-		got := encryptionWarning(self, c.peers, c.lacksWireGuard, now)
+		got := encryptionWarning(self, c.peers, c.lacksWireGuard)
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -149,7 +148,7 @@ func (n *Network) Annotations(podRange PodRange) map[string]string {
 	if n.cfg.Cluster.Network.RequireEncryption {
 		annotations[nodemeta.PodEncryption] = nodemeta.EncryptionRequired
 	}
-	annotations[nodemeta.StrictEncryption] = strconv.FormatBool(n.cfg.Cluster.Network.StrictEncryption)
+	annotations[nodemeta.StrictEncryption] = "true"
 	if !n.cfg.Agent {
 		annotations[nodemeta.LoadBalancers] = nodemeta.Scope(n.cfg.Cluster.PublicLoadBalancers())
 	}

@@ -35,15 +35,13 @@ type PeersConfig struct {
 func (n *Network) StartPeers(ctx context.Context, components *errgroup.Group, c PeersConfig) error {
 	tunnel := podnet.NewTunnel(n.cfg.Layout.ID, c.NetworkID, n.cfg.Cluster.PodRanges(), n.Filter)
 	tunnel.RequireEncryption = n.cfg.Cluster.Network.RequireEncryption
-	tunnel.Strict = n.cfg.Cluster.Network.StrictEncryption
 	tunnel.Bind = n.cfg.Bind
 	n.tunnel, n.nodes = tunnel, informer.Nodes(c.Informers).Lister()
 	peers, err := podnet.NewPeers(podnet.PeersConfig{
 		Node: n.cfg.Cluster.Node, PodCIDRs: n.cfg.Cluster.PodRanges(), Cluster: n.cfg.Cluster.Ranges, Nodes: informer.Nodes(c.Informers),
 		Tunnel: tunnel, PathsFile: filepath.Join(n.cfg.Layout.Run, "tunnel-paths.json"),
-		Grow:       func(ranges []netip.Prefix) error { return n.growPodRanges(ranges, c.Grown) },
-		SaveStrict: n.saveStrictEncryption,
-		Remote:     n.cfg.Agent, Addrs: n.cfg.HostAddrs,
+		Grow:   func(ranges []netip.Prefix) error { return n.growPodRanges(ranges, c.Grown) },
+		Remote: n.cfg.Agent, Addrs: n.cfg.HostAddrs,
 		Announce: c.Announce, ForeignPods: !n.cfg.BuiltInIPAM,
 		Log: n.cfg.Log,
 	})
@@ -54,13 +52,6 @@ func (n *Network) StartPeers(ctx context.Context, components *errgroup.Group, c 
 	components.Go(func() error { n.followHostAddresses(ctx, c); return nil })
 	components.Go(func() error { n.announceFiltering(ctx, c); return nil })
 	return n.followRanges(ctx, components, c.Informers, peers)
-}
-
-func (n *Network) saveStrictEncryption() error {
-	return n.cfg.ClusterFile.Update(func(c *config.Cluster) error {
-		c.Network.StrictEncryption = true
-		return nil
-	})
 }
 
 // tunnelProblem returns an error if the tunnel to another running node passes no traffic.

@@ -163,8 +163,9 @@ func exchangeKeys(t *testing.T, a, b *testHost) {
 	}
 }
 
-func TestPlaintextIsRejectedOnceAPeerEncrypts(t *testing.T) {
+func TestPlaintextIsRejectedOnceALocalNodeEncrypts(t *testing.T) {
 	a, b := newHostPair(t, 1500)
+	a.peer.sameHost, b.peer.sameHost = true, true
 	a.giveWireGuard(t)
 	b.giveWireGuard(t)
 	exchangeKeys(t, a, b)

@@ -109,7 +109,6 @@ func (c claims) peerOf(n *v1.Node) (Peer, error) {
 	if key, err := wgtypes.ParseKey(n.Annotations[nodemeta.WireGuardKey]); err == nil {
 		p.Key = key
 	}
-	p.strict = n.Annotations[nodemeta.StrictEncryption] == "true"
 	p.noWireGuard = n.Annotations[nodemeta.NoWireGuard] == "true"
 	p.sameHost = c.local || isLocal(n)
 	return p, nil

@@ -61,13 +61,11 @@ type PeersConfig struct {
 	// PathsFile keeps the addresses at which other nodes respond. It must not survive a reboot.
 	PathsFile string
 	// Grow is called when this node's pod CIDR has been enlarged, keeping the same base address.
-	Grow func(podCIDRs []netip.Prefix) error
-	// SaveStrict is called when Tunnel.Strict becomes true, which must then hold for later runs.
-	SaveStrict func() error
-	Remote     bool // the control plane is on another host
-	Addrs      func(context.Context) HostAddrs
-	Announce   func(annotation, value string) // publishes an annotation on this node's Node
-	Log        *slog.Logger
+	Grow     func(podCIDRs []netip.Prefix) error
+	Remote   bool // the control plane is on another host
+	Addrs    func(context.Context) HostAddrs
+	Announce func(annotation, value string) // publishes an annotation on this node's Node
+	Log      *slog.Logger
 }
 
 // Peers keeps the tunnel in sync with the cluster's nodes.
@@ -91,8 +89,8 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 	if c.Node == "" || len(c.PodCIDRs) == 0 || !c.Cluster.Cluster.IsValid() || c.Nodes == nil || c.Tunnel == nil || c.Grow == nil || c.Addrs == nil || c.Announce == nil || c.Log == nil {
 		return nil, errors.New("network: all fields of PeersConfig are required")
 	}
-	if c.PathsFile == "" || c.SaveStrict == nil {
-		return nil, errors.New("network: PeersConfig.PathsFile and SaveStrict are required")
+	if c.PathsFile == "" {
+		return nil, errors.New("network: PeersConfig.PathsFile is required")
 	}
 	p := &Peers{PeersConfig: c, changed: make(chan struct{}, 1), announced: map[string]string{}}
 	p.ranges.Store(&c.Cluster)
@@ -144,9 +142,6 @@ func (p *Peers) Run(ctx context.Context) error {
 			p.followPodCIDRs()
 			err = p.Tunnel.Sync(p.accept(ctx, nodes, addrs))
 		}
-		if err == nil && len(nodes) == len(p.routed)+1 { // it is known how every other node is reached
-			p.tighten()
-		}
 		if err != nil {
 			p.Log.Warn("Pods on some nodes are unreachable", "err", err)
 		}
@@ -197,17 +192,6 @@ func (p *Peers) followPodCIDRs() {
 	}
 	p.Log.Info("The node's pod CIDR has grown", "old", p.PodCIDRs, "new", now)
 	p.PodCIDRs = now
-}
-
-// tighten ends the fallback to plaintext that a node of an earlier release has, as soon as it does not depend on it.
-func (p *Peers) tighten() {
-	if !p.Tunnel.tighten() {
-		return
-	}
-	if err := p.SaveStrict(); err != nil {
-		p.Log.Warn("Failed to save that this node no longer falls back to unencrypted traffic", "err", err)
-	}
-	p.announce(nodemeta.StrictEncryption, "true")
 }
 
 // announceKey publishes the WireGuard public key and reports whether any peer has yet to complete a handshake.

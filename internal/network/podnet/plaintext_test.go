@@ -14,25 +14,19 @@ import (
 func TestWhichPeersGetPlaintext(t *testing.T) {
 	key := wgtypes.Key{1}
 	for name, c := range map[string]struct {
-		strict    bool
 		missing   error
 		peer      Peer
 		plaintext bool
 	}{
-		"both have WireGuard":              {true, nil, Peer{strict: true, Key: key}, false},
-		"the peer has no key yet":          {true, nil, Peer{strict: true}, false},
-		"the peer lacks WireGuard":         {true, nil, Peer{strict: true, noWireGuard: true}, true},
-		"the peer has got WireGuard":       {true, nil, Peer{strict: true, noWireGuard: true, Key: key}, false},
-		"this host lacks WireGuard":        {true, syscall.EOPNOTSUPP, Peer{strict: true, Key: key}, true},
-		"this host's port is in use":       {true, syscall.EADDRINUSE, Peer{strict: true, Key: key}, false},
-		"both are on one host":             {true, nil, Peer{strict: true, Key: key, sameHost: true}, true},
-		"an earlier release with a key":    {true, nil, Peer{Key: key}, false},
-		"an earlier release without one":   {true, nil, Peer{}, true},
-		"both are upgraded":                {false, nil, Peer{Key: key}, true},
-		"upgraded, and the port is in use": {false, syscall.EADDRINUSE, Peer{strict: true, Key: key}, true},
-		"upgraded, with a new peer":        {false, nil, Peer{strict: true}, false},
+		"both have WireGuard":        {nil, Peer{Key: key}, false},
+		"the peer has no key yet":    {nil, Peer{}, false},
+		"the peer lacks WireGuard":   {nil, Peer{noWireGuard: true}, true},
+		"the peer has got WireGuard": {nil, Peer{noWireGuard: true, Key: key}, false},
+		"this host lacks WireGuard":  {syscall.EOPNOTSUPP, Peer{Key: key}, true},
+		"this host's port is in use": {syscall.EADDRINUSE, Peer{Key: key}, false},
+		"both are on one host":       {nil, Peer{Key: key, sameHost: true}, true},
 	} {
-		tunnel := Tunnel{Strict: c.strict, wireguard: wireguardLink{missing: c.missing}}
+		tunnel := Tunnel{wireguard: wireguardLink{missing: c.missing}}
 		if got := !tunnel.mustEncrypt(c.peer); got != c.plaintext {
 			t.Errorf("%s: plaintext is %v, want %v", name, got, c.plaintext)
 		}
@@ -40,14 +34,14 @@ func TestWhichPeersGetPlaintext(t *testing.T) {
 }
 
 // blockedPair returns two hosts with WireGuard that know each other's keys, and between which its port is blocked.
-func blockedPair(t *testing.T, strict bool) (a, b *testHost, connect func() error) {
+func blockedPair(t *testing.T) (a, b *testHost, connect func() error) {
 	a, b = newHostPair(t, 1400)
 	run(t, b.path, `nft 'add table ip block; add chain ip block c { type filter hook prerouting priority -400; }
 		add rule ip block c udp dport %d drop; add chain ip block o { type filter hook postrouting priority 400; }
 		add rule ip block o udp dport %[1]d drop'`, wireguardPort)
 	for _, m := range []*testHost{a, b} {
 		m.giveWireGuard(t)
-		m.tunnel.Strict, m.peer.strict = strict, strict
+		m.peer.noWireGuard = false
 	}
 	nsA, _ := a.pod(t, "pod-a")
 	_, podB := b.pod(t, "pod-b")
@@ -60,15 +54,15 @@ func blockedPair(t *testing.T, strict bool) (a, b *testHost, connect func() erro
 		})
 	}
 
-	if err := connect(); (err != nil) != strict {
-		t.Errorf("before the keys are known: error %v, want one: %v", err, strict)
+	if connect() == nil {
+		t.Error("pods connect before the keys are known")
 	}
 	a.peer.Key, b.peer.Key = a.tunnel.Encryption().Key, b.tunnel.Encryption().Key
 	return a, b, connect
 }
 
 func TestHostsWithWireGuardFailVisiblyWhileItsPortIsBlocked(t *testing.T) {
-	a, b, connect := blockedPair(t, true)
+	a, b, connect := blockedPair(t)
 	if connect() == nil {
 		t.Error("pods connect in plaintext")
 	}
@@ -88,17 +82,5 @@ func TestHostsWithWireGuardFailVisiblyWhileItsPortIsBlocked(t *testing.T) {
 	}
 	if a.tunnel.withholds(b.peer) {
 		t.Error("the reachable peer is still reported")
-	}
-}
-
-func TestAnUpgradedHostKeepsPlaintextOnlyWhileItDependsOnIt(t *testing.T) {
-	a, b, connect := blockedPair(t, false)
-	if err := connect(); err != nil || a.tunnel.tighten() {
-		t.Fatalf("with a blocked port: error %v, strict %v; want neither", err, a.tunnel.Strict)
-	}
-
-	a.tunnel.wireguard.since = map[wgtypes.Key]time.Time{b.peer.Key: time.Now().Add(-settleTime)}
-	if !a.tunnel.tighten() {
-		t.Error("with a session to every peer, the host keeps the fallback")
 	}
 }

@@ -38,7 +38,6 @@ type Peer struct {
 	Key        wgtypes.Key // WireGuard public key; zero if it has none
 	sources    sources
 
-	strict      bool // its Tunnel.Strict
 	noWireGuard bool // it has reported that it cannot encrypt
 	sameHost    bool // it is a local node, or this node is
 
@@ -63,8 +62,6 @@ type Tunnel struct {
 	// RequireEncryption disables VXLAN: a peer that does not respond by WireGuard is unreachable. It must be set before
 	// the first Sync.
 	RequireEncryption bool
-	// Strict disables VXLAN to the peers that have WireGuard, if this host has it too. It must be set before the first Sync.
-	Strict bool
 	// Bind, if set, is the only address at which peers reach this host. It must be set before the first Sync.
 	Bind netip.Addr
 
@@ -199,7 +196,7 @@ type Encryption struct {
 	Key     wgtypes.Key // public key; zero if there is no WireGuard link, as in a single-node cluster
 	Waiting bool        // a peer with a key has not completed a handshake
 	Missing error       // why the host cannot use WireGuard
-	// Exempt is set if that lets the host send plaintext to strict peers.
+	// Exempt is set if that lets the host send plaintext.
 	Exempt bool
 }
 

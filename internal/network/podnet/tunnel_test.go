@@ -44,6 +44,7 @@ func newHostPair(t *testing.T, mtu int) (a, b *testHost) {
 			c.Subnets[1].Pods = netip.PrefixFrom(netip.AddrFrom16(shifted6), 64)
 		}
 		m.peer = Peer{Pods: c.Subnets[0].Pods, SecondPods: c.Subnets[1].Pods, Machine: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})}
+		m.peer.noWireGuard = true // until a test gives it a key
 		within(t, m.path, func() (err error) {
 			c.Filter, err = packetfilter.New(packetfilter.Config{ClusterID: c.ClusterID, CopyBans: true, Log: slog.New(slog.DiscardHandler)})
 			if err != nil {

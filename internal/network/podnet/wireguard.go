@@ -34,15 +34,15 @@ const (
 	sessionTimeout = 4 * time.Minute
 	// stallTime is how long a session may receive nothing. One of its two ends receives a keepalive within that time.
 	stallTime = keepalive + addressPeriod
-	// settleTime is how long unencrypted traffic is still accepted from a peer after the first WireGuard handshake. The
-	// peer may poll for the handshake only once per addressPeriod, and keeps sending unencrypted traffic until then.
+	// settleTime is how long unencrypted traffic is still accepted from a local node after the first WireGuard handshake.
+	// It may poll for the handshake only once per addressPeriod, and keeps sending unencrypted traffic until then.
 	settleTime = 3 * addressPeriod
 )
 
 func wireguardName(clusterID string) string { return nft.WireGuardLink(clusterID) }
 
-// wireguardLink encrypts traffic to pods on other nodes. It is used only for peers with an active WireGuard session;
-// traffic to all other peers uses the VXLAN link (see Tunnel).
+// wireguardLink encrypts traffic to pods on other nodes. It has routes to the peers with an active WireGuard session.
+// Tunnel.mustEncrypt decides which of the others use the VXLAN link.
 type wireguardLink struct {
 	name       string
 	own        []netip.Addr

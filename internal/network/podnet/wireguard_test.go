@@ -81,7 +81,7 @@ func encrypted(t *testing.T, a, b *testHost) {
 	// reach checks all ways, and whether a sends by the encrypted link or by the other.
 	reach := func(encrypted bool) {
 		t.Helper()
-		plain, secure := a.sent(t, a.tunnel.name), a.sent(t, a.tunnel.wireguard.name)
+		before := a.sent(t, a.tunnel.wireguard.name)
 		for _, c := range []struct {
 			from       string
 			to, source []netip.Addr
@@ -92,8 +92,10 @@ func encrypted(t *testing.T, a, b *testHost) {
 				}
 			}
 		}
-		if plain, secure = a.sent(t, a.tunnel.name)-plain, a.sent(t, a.tunnel.wireguard.name)-secure; encrypted != (plain == 0) || encrypted && secure == 0 {
-			t.Errorf("%d packets were sent in plain text and %d encrypted, want encryption: %t", plain, secure, encrypted)
+		secure := a.sent(t, a.tunnel.wireguard.name) - before
+		plain := run(t, a.path, "ip -br link show type vxlan")
+		if encrypted != (plain == "") || encrypted && secure == 0 {
+			t.Errorf("got the plaintext links %q and %d encrypted packets, want encryption: %t", plain, secure, encrypted)
 		}
 	}
 	reach(false) // neither knows the other's key
@@ -104,8 +106,6 @@ func encrypted(t *testing.T, a, b *testHost) {
 			t.Fatalf("no key: %v", e.Missing)
 		}
 	}
-	a.sync(t, b.peer)
-	reach(false) // b does not know a's key yet
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		a.sync(t, b.peer)
 		b.sync(t, a.peer)

@@ -21,7 +21,7 @@ import (
 const contextOption = "context="
 
 // labelling is how a volume's files get a pod's SELinux label. With the zero value they keep theirs, as on hosts without
-// SELinux and in the records of earlier releases.
+// SELinux.
 type labelling struct {
 	Context   string `json:"seLinuxMountContext,omitempty"`     // the label to mount the volume with
 	Recursive bool   `json:"seLinuxRecursive,omitempty,string"` // the runtime relabels each file instead
@@ -51,10 +51,6 @@ func (m *Manager) chooseLabelling(v *Volume, object *storagev1.CSIDriver, dir st
 		return labelling{}, err
 	}
 	for _, other := range users {
-		// An earlier release mounted the volume. Relabelling would lock that pod out, and a conflict would stall its rollout.
-		if other.labelling == (labelling{}) {
-			return labelling{}, nil
-		}
 		if other.Context != label {
 			return labelling{}, fmt.Errorf("conflicting SELinux labels of volume %s: %q and %q", v.Name, other.Context, label)
 		}

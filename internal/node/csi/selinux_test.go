@@ -44,7 +44,6 @@ func TestChooseLabelling(t *testing.T) {
 		"mounted without a label":  {pod: level, records: map[string]labelling{"other": recursive}, wantErr: "conflicting SELinux labels"},
 		"mounted with a label":     {records: map[string]labelling{"other": mounted}, wantErr: "conflicting SELinux labels"},
 		"a retry":                  {pod: level, driver: `seLinuxMount: false`, records: map[string]labelling{"own": mounted}, want: mounted},
-		"in use since an upgrade":  {pod: level, records: map[string]labelling{"other": {}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v, object := &Volume{Pod: &v1.Pod{}, Persistent: &v1.PersistentVolume{}}, &storagev1.CSIDriver{}

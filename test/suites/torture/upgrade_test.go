@@ -12,7 +12,7 @@ import (
 )
 
 // previousRelease is the release that may be mixed with this one, and rolled back to (docs/guides/upgrading.md).
-const previousRelease = "d0233474"
+const previousRelease = "90c1b20a"
 
 // TestUpgrade upgrades from the previous release to this one while pods run and clients write, rolls back, and upgrades
 // again.

@@ -132,7 +132,6 @@ var unfinishedName = regexp.MustCompile(`.\.[A-Z2-7]{8}` + regexp.QuoteMeta(unfi
 // an existing file for writing, because that may belong to another user or to a concurrent backup.
 func createUnfinished(path string) (*os.File, error) {
 	removeUnfinished(filepath.Dir(path))
-	_ = os.Remove(path + unfinished) // the name that earlier releases used
 
 	for {
 		f, err := os.OpenFile(path+"."+rand.Text()[:8]+unfinished, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)

@@ -45,7 +45,7 @@ func TestABackupIsNotWrittenThroughAnExistingFile(t *testing.T) {
 	check(t, os.Symlink(other, file+unfinished))
 	_, err := WriteFile(file, Reserve{}, emptyBackup(t))
 	check(t, err)
-	if data, _ := os.ReadFile(other); string(data) != "unchanged" || namesIn(dir) != "backup backup.other.unfinished" {
+	if data, _ := os.ReadFile(other); string(data) != "unchanged" || namesIn(dir) != "backup backup.other.unfinished backup.unfinished" {
 		t.Errorf("got %q and the files %s", data, namesIn(dir))
 	}
 }

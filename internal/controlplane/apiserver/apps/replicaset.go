@@ -1,12 +1,9 @@
 package apps
 
 import (
-	"strconv"
-
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
@@ -40,9 +37,6 @@ func replicaSets() resource.Resource {
 			Reset:         [][]string{{"status"}},
 		},
 		Subresources: resource.Status(meta.CheckUpdate(checkReplicaSetStatus)),
-		Fields: meta.Fields(func(r *appsv1.ReplicaSet) fields.Set {
-			return fields.Set{"status.replicas": strconv.Itoa(int(r.Status.Replicas))}
-		}),
 		Columns: meta.Table(
 			meta.Name(),
 			meta.Integer("Desired", spec["replicas"]),

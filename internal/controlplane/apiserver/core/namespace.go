@@ -51,7 +51,7 @@ func Namespaces() resource.Resource {
 			},
 		},
 		Fields: meta.Fields(func(ns *v1.Namespace) fields.Set {
-			return fields.Set{"status.phase": string(ns.Status.Phase), "name": ns.Name} // "name" is a legacy alias for metadata.name
+			return fields.Set{"status.phase": string(ns.Status.Phase)}
 		}),
 		Columns: meta.Table(meta.Name(), meta.String("Status", "The status of the namespace"), meta.Created()),
 		Row: meta.Row(func(ns *v1.Namespace, now metav1.Time) []any {

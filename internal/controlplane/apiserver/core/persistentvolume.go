@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
@@ -37,7 +36,6 @@ func persistentVolumes() resource.Resource {
 			CheckUpdate:   meta.CheckUpdate(checkPersistentVolumeStatus),
 			Reset:         [][]string{{"spec"}},
 		}},
-		Fields: meta.Fields(func(v *corev1.PersistentVolume) fields.Set { return fields.Set{"name": v.Name} }), // legacy alias for metadata.name
 		Columns: meta.Table(
 			meta.Name(),
 			meta.String("Capacity", spec["capacity"]),

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
@@ -41,7 +40,6 @@ func persistentVolumeClaims() resource.Resource {
 			CheckUpdate:   meta.CheckUpdate(checkPersistentVolumeClaimStatus),
 			Reset:         [][]string{{"spec"}},
 		}},
-		Fields: meta.Fields(func(c *corev1.PersistentVolumeClaim) fields.Set { return fields.Set{"name": c.Name} }), // legacy alias for metadata.name
 		Columns: meta.Table(
 			meta.Name(),
 			meta.String("Status", status["phase"]),

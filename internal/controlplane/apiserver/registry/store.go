@@ -45,7 +45,6 @@ func (s *Store) Delete(ctx context.Context, name string, check rest.ValidateObje
 // DeleteCollection deletes the objects that a list would return.
 func (s *Store) DeleteCollection(ctx context.Context, check rest.ValidateObjectFunc, o *metav1.DeleteOptions, list *internalversion.ListOptions) (runtime.Object, error) {
 	s.warnOfOrphans(ctx, o)
-	s.warnOfSelector(ctx, list)
 	return s.Store.DeleteCollection(ctx, check, o, list)
 }
 

@@ -27,8 +27,6 @@ type record struct {
 	Turn       turn              `json:"turn,omitzero"`
 	Failure    *failure          `json:"failure,omitempty"` // of the last rollout
 	Servers    map[string]report `json:"servers,omitempty"`
-	// Changed lists the settings that users have changed. A server of an earlier release adopts them when it is upgraded.
-	Changed []string `json:"changed,omitempty"`
 }
 
 // change is a set that some servers do not run yet.
@@ -54,10 +52,9 @@ type report struct {
 	// Seen is what its flags and files specified at its last start. Only a difference from that is a change, because a
 	// systemd unit repeats its flags at every start.
 	Seen digests `json:"seen,omitempty"`
-	// Independent marks a server of an earlier release that had other settings. It keeps them until they match.
+	// Independent is found in the records of earlier releases, for a server that has never had the cluster's settings.
+	// Without it, that server's next start would drop its own, such as an audit policy.
 	Independent bool `json:"independent,omitempty"`
-	// Adopts lists the settings in which an independent server follows the cluster, because they were changed later.
-	Adopts []string `json:"adopts,omitempty"`
 }
 
 // view is what a running server knows of the others.
@@ -95,32 +92,7 @@ func (r *record) isAlone(v view) bool {
 
 // isBehind reports whether a server must restart to run the target.
 func (r *record) isBehind(node string) bool {
-	return !r.Servers[node].Independent && !r.Servers[node].Running.match(r.target())
-}
-
-// adoptedBy returns the settings that a server takes from the cluster although it does not follow it, apart from those
-// that the user has just set on that server.
-func (r *record) adoptedBy(node string, pinned []string) []string {
-	names := r.Changed
-	if self, known := r.Servers[node]; known {
-		names = self.Adopts
-	}
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(pinned, name) })
-}
-
-// noteChanged records a change for the servers that take no part in rollouts.
-func (r *record) noteChanged(names []string) {
-	r.Changed = union(r.Changed, names)
-	for node, server := range r.Servers {
-		if server.Independent {
-			server.Adopts = union(server.Adopts, names)
-			r.Servers[node] = server
-		}
-	}
-}
-
-func union(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+	return !r.Servers[node].Running.match(r.target())
 }
 
 // waiting returns the servers that are expected to restart. One that is down gets the settings when it starts.
@@ -143,14 +115,14 @@ func (r *record) confirm(v view, p plan) {
 		r.Failure = &failure{By: v.node, Text: p.rejection}
 	}
 
-	switch next := r.target().with(p.changes); {
+	changes := p.changes
+	if !p.follows { // another server may have written the first record meanwhile
+		changes = p.use
+	}
+
+	switch next := r.target().with(changes); {
 	case !p.follows && (r.Generation == 0 || r.isAlone(v)):
 		r.Current, r.Rollout = p.use, nil
-		r.noteChanged(p.pinned)
-	case !p.follows && !self.Running.match(r.Current):
-		self.Independent = true
-		self.Adopts = r.adoptedBy(v.node, p.pinned)
-	case !p.follows:
 	case !next.digests().match(r.target()):
 		r.Rollout, r.Failure = &change{Next: next, By: v.node}, nil
 	}
@@ -174,7 +146,6 @@ func (r *record) settle(v view) {
 		r.Turn = turn{}
 	}
 	if r.Rollout != nil && len(r.waiting(v)) == 0 {
-		r.noteChanged(r.Current.digests().differences(r.Rollout.Next))
 		r.Current, r.Rollout = r.Rollout.Next, nil
 	}
 }

@@ -335,32 +335,41 @@ func TestAServerThatWasDownStartsWithTheChange(t *testing.T) {
 	c.expect(class, "new")
 }
 
-func TestServersOfAnEarlierReleaseAreNotUnified(t *testing.T) {
-	f := newFleet(t)
-	a, b := f.add("a", settings.Values{class: {"one"}}), f.add("b", settings.Values{class: {"two"}})
-	late, err := b.open() // both find no record
-	f.must(err)
-	a.start()
-	b.server = late
-	late.Confirm(t.Context())
-	for range 2 {
-		f.converge()
-		if a.value(class) != "one" || b.value(class) != "two" {
-			t.Fatalf("a has %s, b has %s", a.value(class), b.value(class))
-		}
-		for _, h := range f.hosts {
-			if got := h.server.State().Differences; len(got) != 1 || !strings.Contains(got[0], "b differs from the other servers in --"+class) {
-				t.Errorf("%s reports %q", h.name, got)
-			}
-		}
-		b.start()
-	}
+// The data of earlier releases has no record, or one that marks a server as independent.
+func TestAServerThatNeverHadTheClustersSettingsAddsItsOwn(t *testing.T) {
+	const audiences = "api-audiences"
+	for name, start := range map[string]func(a, b *host){
+		"one after the other": func(a, b *host) { a.start(); b.start() },
+		"together": func(a, b *host) {
+			late, err := b.open() // both find no record
+			b.must(err)
+			a.start()
+			b.server = late
+			late.Confirm(t.Context())
+		},
+		"marked": func(a, b *host) {
+			a.must(a.start().server.update(t.Context(), func(r *record, _ view) error {
+				own := set{audiences: {Text: b.flags[audiences]}}.digests()
+				r.Servers[b.name] = report{Running: own, Seen: own, Independent: true}
+				return nil
+			}))
+			b.start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t)
+			a, b := f.add("a", settings.Values{class: {"of-a"}}), f.add("b", settings.Values{audiences: {"of-b"}})
+			start(a, b)
+			f.converge()
+			f.expect(class, "of-a")
+			f.expect(audiences, "of-b")
 
-	a.up(settings.Values{class: {"two"}})
-	f.converge()
-	b.up(settings.Values{class: {"three"}})
-	f.converge()
-	f.expect(class, "three")
+			a.up(settings.Values{audiences: {"new"}})
+			f.converge()
+			b.start().converge() // its flag is no longer a change
+			f.expect(audiences, "new")
+		})
+	}
 }
 
 func TestRestore(t *testing.T) {
@@ -522,36 +531,6 @@ func TestAnEmptyFlagInAUnitResetsASettingOnce(t *testing.T) {
 	b.converge()
 	a.start().converge()
 	a.expect(class, "new")
-}
-
-func TestAChangeReachesServersThatAreUpgradedLater(t *testing.T) {
-	const audiences, keep = "api-audiences", "backup-keep"
-	f := newFleet(t)
-	same := settings.Values{class: {"old"}, keep: {"3"}}
-	a, b, c := f.add("a", same), f.add("b", same), f.add("c", same.With(settings.Values{audiences: {"of-c"}}))
-	a.up(settings.Values{class: {"new"}}) // the first start of this release
-	a.up(settings.Values{keep: nil})
-	a.expectDifference("b has not reported its settings")
-
-	b.start()
-	c.start().converge()
-	f.expect(class, "new")
-	f.expect(keep, "")
-	if a.value(audiences) != "" || c.value(audiences) != "of-c" {
-		t.Errorf("an earlier difference was unified: a has %q, c has %q", a.value(audiences), c.value(audiences))
-	}
-
-	// b follows from now on, and c at its next start.
-	a.up(settings.Values{class: {"newer"}})
-	f.converge()
-	a.expectDifference("c differs from the other servers in --" + audiences + ", --" + class)
-	c.start().converge()
-	f.expect(class, "newer")
-
-	c.up(settings.Values{class: {"of-c"}})
-	if c.start(); c.value(class) != "of-c" {
-		t.Errorf("c has %q, want the value that it was given last", c.value(class))
-	}
 }
 
 func TestAServerThatDoesNotTakeItsTurnIsSkipped(t *testing.T) {

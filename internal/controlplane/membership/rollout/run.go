@@ -98,14 +98,8 @@ func (s *Server) advance(ctx context.Context, then func(*record, view)) error {
 		return err
 	}
 
-	s.plan = plan{use: s.plan.use, seen: s.plan.seen, follows: !s.record.Servers[s.Node].Independent}
-	switch {
-	case s.plan.follows:
-		err = s.remember(s.record.Generation)
-	case s.overridesFlags() || fspath.Exists(persist.OverridesPath(s.Layout)):
-		err = s.saveOverrides()
-	}
-	if err != nil {
+	s.plan = plan{use: s.plan.use, seen: s.plan.seen, follows: true}
+	if err := s.remember(s.record.Generation); err != nil {
 		return errors.Join(errNotRemembered, err)
 	}
 	return nil

@@ -37,15 +37,6 @@ func (s set) with(changes set) set {
 	return both
 }
 
-// only returns the values of the named settings, including defaults.
-func (s set) only(names []string) set {
-	chosen := set{}
-	for _, name := range names {
-		chosen[name] = s[name]
-	}
-	return chosen
-}
-
 func (s set) digests() digests {
 	d := digests{}
 	for name, v := range s.with(nil) {

@@ -30,12 +30,10 @@ type plan struct {
 	use     set
 	changes set // what the other servers are to adopt
 	seen    digests
-	// pinned lists the settings that the user has just set on a server that does not follow.
-	pinned []string
 	// rejection is why the user's changes are left out of use.
 	rejection string
-	// follows is false if use is the host's rather than the cluster's. It then replaces only a record that no other
-	// server relies on.
+	// follows is false if use is the host's rather than the cluster's. It then replaces a record that no other server
+	// relies on, and is a change of any other.
 	follows   bool
 	inTurn    bool // the server has restarted itself
 	trial     bool // a failure rolls the change back
@@ -63,8 +61,14 @@ func (r *record) begin(v view, in inputs) (plan, error) {
 		p.use, p.seen = base, in.own.digests()
 		return p, checkJoin(in.own, base)
 	case last == nil || last.Joining:
-		if in.last = nil; !known || self.Independent {
-			return r.beginIndependently(v, in, p), nil
+		in.last = nil
+		if known && !self.Independent {
+			break
+		}
+		// The server has no previous start, so all that it specifies is a change.
+		if seen = nil; !p.follows || r.isAlone(v) {
+			p.use, p.seen, p.follows = in.own, in.own.digests(), false
+			return p, nil
 		}
 	case last.Cluster != in.cluster || last.Generation > r.Generation || !known:
 		// A backup was restored. As with its other settings, a server that is alone keeps what it had.
@@ -83,25 +87,6 @@ func (r *record) begin(v view, in inputs) (plan, error) {
 	p.use = base.with(p.changes)
 	p.trial = p.inTurn && r.Rollout != nil && len(p.changes) == 0
 	return p, nil
-}
-
-// beginIndependently completes the plan of a server that has never had the cluster's settings. It keeps its own, except
-// for those that were changed without it.
-func (r *record) beginIndependently(v view, in inputs, p plan) plan {
-	self, known := r.Servers[v.node]
-	for _, name := range settings.SharedNames() {
-		own := in.own[name].digest()
-		edited := known && own != "" && own != self.Seen[name] && own != self.Running[name]
-		if edited || slices.Contains(in.requested, name) {
-			p.pinned = append(p.pinned, name)
-		}
-	}
-
-	p.use, p.seen, p.follows = in.own, in.own.digests(), false
-	if !r.isAlone(v) {
-		p.use = in.own.with(r.Current.only(r.adoptedBy(v.node, p.pinned)))
-	}
-	return p
 }
 
 // maxSets is the space in the record for the current and the next set. The rest is for the servers' reports.

@@ -51,14 +51,9 @@ func (r *record) describe(v view) State {
 			state.Differences = append(state.Differences, text)
 		}
 	}
-	for _, node := range union(v.live, v.members) {
-		text := node + " has not reported its settings: it is joining, or has just stopped"
-		switch {
-		case node == v.node || slices.Contains(r.peers(v), node):
-		case len(r.Changed) > 0:
-			state.Differences = append(state.Differences, text+". It gets the change of "+flagNames(r.Changed)+" when it starts")
-		case slices.Contains(v.live, node):
-			state.Differences = append(state.Differences, text)
+	for _, node := range slices.Sorted(slices.Values(v.live)) {
+		if node != v.node && !slices.Contains(r.peers(v), node) {
+			state.Differences = append(state.Differences, node+" has not reported its settings: it is joining, or has just stopped")
 		}
 	}
 	return state
@@ -66,15 +61,9 @@ func (r *record) describe(v view) State {
 
 // difference describes a server that lacks the current settings and is not about to restart, or returns "".
 func (r *record) difference(v view, node string) string {
-	server := r.Servers[node]
-	names := server.Running.differences(r.Current)
+	names := r.Servers[node].Running.differences(r.Current)
 	switch {
-	case len(names) == 0:
-		return ""
-	case server.Independent:
-		return fmt.Sprintf("%s differs from the other servers in %s. Until you give both sides the same values, "+
-			"it gets changes only when you restart it", node, flagNames(names))
-	case r.Rollout != nil:
+	case len(names) == 0 || r.Rollout != nil:
 		return ""
 	case slices.Contains(v.live, node):
 		return fmt.Sprintf("%s has not restarted for the change of %s: its disk may be full. "+

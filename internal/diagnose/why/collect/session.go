@@ -242,7 +242,7 @@ func (s *Session) readListeners(ctx context.Context, p *v1.Pod) (err error) {
 	return err
 }
 
-// readStorage leaves no gap, because it only adds a fact, and older nodes do not serve it.
+// readStorage leaves no gap, because it only adds a fact.
 func (s *Session) readStorage(ctx context.Context, p *v1.Pod) error {
 	found, _ := s.cluster.Node(p.Spec.NodeName).Storage(ctx, p.Namespace, p.Name)
 	s.locked(func() { s.known.Storage[p.UID] = found })
