@@ -7,6 +7,8 @@ import (
 	"sync"
 )
 
+//go:generate go test -count=1 -run TestReferenceIsUpToDate -update
+
 var (
 	//go:embed facts.txt
 	factsText string

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+//go:generate go test -count=1 -run TestReferenceIsUpToDate -update
+
 //go:embed keys.txt
 var keysText string
 

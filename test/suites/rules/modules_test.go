@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/hosttest"
 )
 
-var update = flag.Bool("update", false, "rewrite the copy of pkg/drill")
+var update = flag.Bool("update", false, "rewrite the generated files")
 
 func TestDrillCopyIsUpToDate(t *testing.T) {
 	const header = "// Code generated from pkg/drill by `make generate`. DO NOT EDIT.\n\n"

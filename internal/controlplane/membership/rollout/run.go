@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/config"
-	"github.com/proa-project/proa/internal/config/persist"
-	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // pollInterval is how often a server reads the record. A read writes nothing to disk.

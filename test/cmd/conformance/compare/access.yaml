@@ -26,37 +26,38 @@ identities:
 # All that proa may allow while the official server denies it. A description is "IDENTITY VERB RESOURCE NAMESPACE/NAME" for an access
 # review, and "IDENTITY METHOD PATH (DENIED)" for a request. In the default policy, it is "role NAMESPACE/NAME VERB RESOURCE [NAME]" or
 # "binding NAMESPACE/NAME of ROLE to KIND NAMESPACE/NAME".
+# The reasons are the manual's list: run `go generate ./test/suites/rules` after a change.
 exceptions:
 - match: '^bootstrap ((create|get|list|watch) certificatesigningrequests|create certificatesigningrequests/nodeclient)\.certificates'
-  reason: A join token requests the node's client certificate. kubeadm adds the same bindings.
+  reason: &join A join token may request and read a node's client certificate, and a node may renew it. kubeadm adds the same bindings.
 - match: '^bootstrap POST \S+/certificatesigningrequests \(cannot create\)'
-  reason: The same, as a request.
+  reason: *join
 - match: '^node create certificatesigningrequests/selfnodeclient\.'
-  reason: A node renews its client certificate. kubeadm adds the same binding.
+  reason: *join
 - match: '^node impersonate users /proa:node-services$'
-  reason: The proxy, DNS server, network and provisioner of a node read as this user, instead of as the service accounts of DaemonSets.
+  reason: A node may impersonate `proa:node-services`. Its proxy, DNS server, network and provisioner read as that user, instead of as the service accounts of DaemonSets.
 - match: '^node-services (get|list|watch) (services|nodes|namespaces|pods|persistentvolumes|persistentvolumeclaims|(endpointslices|servicecidrs|networkpolicies|storageclasses)\.\S+) '
-  reason: What kube-proxy, CoreDNS, a network policy agent and a local volume provisioner read.
+  reason: That user may read what kube-proxy, CoreDNS, a network policy agent and a local volume provisioner read.
 - match: '^node create persistentvolumes /$'
-  reason: The built-in provisioner. NodeRestriction admits only a local directory for a claim that selected the node.
+  reason: A node may create PersistentVolumes for its built-in provisioner. NodeRestriction limits them to a local directory for a claim that selected the node.
 - match: '^(view|edit|admin) (get|list) pods\.metrics\.k8s\.io tenant/'
-  reason: The metrics API is built in. metrics-server's manifest adds the same role.
+  reason: &metrics The roles `view`, `edit` and `admin` include the built-in metrics API. metrics-server's manifest adds the same role.
 - match: '^role /system:aggregated-metrics-reader (get|list|watch) (nodes|pods)\.metrics\.k8s\.io$'
-  reason: That role.
+  reason: *metrics
 - match: '^binding /(system:node-bootstrapper|\S+:nodeclient) of \S+ to Group /system:bootstrappers$|^binding /\S+:selfnodeclient of \S+ to Group /system:nodes$'
-  reason: The bindings that kubeadm adds.
+  reason: *join
 - match: '^(role|binding) /proa:(node|node-services|cluster-admins|kubelet-client) '
-  reason: The roles of proa's own identities, which docs/reference/security.md lists.
+  reason: proa's own identities have the roles `proa:node`, `proa:node-services`, `proa:cluster-admins` and `proa:kubelet-client`.
 - match: '^role /proa:controller:certificate-controller approve signers\S+ kubernetes.io/kubelet-serving$'
-  reason: Nodes' serving certificates are approved automatically.
+  reason: A controller approves nodes' serving certificates, which come from a constrained CA.
 - match: '^role kube-system/proa:controller:cluster-dns-controller \S+ (services|endpoints kube-dns$|endpointslices\.)'
   reason: A controller maintains the kube-dns Service, because the DNS servers are not pods.
 - match: '^role kube-system/proa:controller:cluster-dns-controller create configmaps$'
   reason: That controller creates the ConfigMap coredns, as kubeadm does.
 - match: '^role kube-system/proa:node-services (get|list|watch) configmaps coredns$|^binding kube-system/proa:node-services '
-  reason: A node's DNS server reads the Corefile, which a CoreDNS pod gets as a volume.
+  reason: A node's DNS server reads that ConfigMap, which a CoreDNS pod gets as a volume.
 - match: '^binding \S*/proa:controller:\S+ of proa:controller:\S+ to ServiceAccount kube-system/(certificate|cluster-dns)-controller$'
-  reason: The bindings of the two controllers' roles.
+  reason: Those two controllers have additional roles and bindings, named `proa:controller:NAME`.
 
 objects:
 - send: POST /api/v1/namespaces
