@@ -187,7 +187,22 @@ func podResources(pod *corev1.Pod) *corev1.ResourceRequirements {
 		return nil
 	}
 	o := resourcehelper.PodResourcesOptions{ExcludeOverhead: true}
-	return &corev1.ResourceRequirements{Requests: resourcehelper.PodRequests(pod, o), Limits: resourcehelper.PodLimits(pod, o)}
+	return &corev1.ResourceRequirements{Requests: resourcehelper.PodRequests(pod, o), Limits: declaredLimits(pod)}
+}
+
+// declaredLimits adds up the limits that a pod has. The library's PodLimits omits those that one of its containers lacks.
+func declaredLimits(pod *corev1.Pod) corev1.ResourceList {
+	byContainer := map[string]corev1.ResourceList{}
+	for name, r := range containerResources(pod) {
+		byContainer[name] = r.Limits
+	}
+
+	limits := corev1.ResourceList{}
+	maps.Copy(limits, resourcehelper.AggregateContainerRequestsFromSource(pod, byContainer))
+	if pod.Spec.Resources != nil {
+		maps.Copy(limits, pod.Spec.Resources.Limits)
+	}
+	return limits
 }
 
 func checkItem(item corev1.LimitRangeItem, requests, limits corev1.ResourceList) (errs []error) {

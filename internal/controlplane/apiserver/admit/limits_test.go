@@ -101,6 +101,33 @@ func TestLimitsOfResizedPods(t *testing.T) {
 	}
 }
 
+func TestLimitsOfPodsWithAnUnlimitedContainer(t *testing.T) {
+	limited := func(cpu string) corev1.ResourceRequirements {
+		return corev1.ResourceRequirements{Requests: amounts("cpu", "1"), Limits: amounts("cpu", cpu)}
+	}
+	withInit, withOwn := podOf(limited("2")), podOf(limited("1"), corev1.ResourceRequirements{})
+	withInit.Spec.InitContainers = []corev1.Container{{Name: "init"}}
+	withOwn.Spec.Resources = new(limited("3"))
+
+	for _, item := range []corev1.LimitRangeItem{{Max: amounts("cpu", "2")}, {MaxLimitRequestRatio: amounts("cpu", "2")}} {
+		item.Type = corev1.LimitTypePod
+		for name, c := range map[string]struct {
+			pod     *corev1.Pod
+			allowed bool
+		}{
+			"beside a limited one":    {podOf(limited("2"), corev1.ResourceRequirements{}), true},
+			"an init container":       {withInit, true},
+			"beside too high a limit": {podOf(limited("3"), corev1.ResourceRequirements{}), false},
+			"too high a pod's limit":  {withOwn, false},
+			"alone":                   {podOf(corev1.ResourceRequirements{}), false},
+		} {
+			if err := validate(t, PodLimitRanger(limitRange(item)), "pods", "", c.pod, nil); (err == nil) != c.allowed {
+				t.Errorf("%s, with %+v: %v", name, item, err)
+			}
+		}
+	}
+}
+
 func TestRatioMayEqualTheMaximum(t *testing.T) {
 	for request := 1; request < 1000; request++ {
 		for excess := range 2 {
