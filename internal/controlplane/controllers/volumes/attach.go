@@ -52,7 +52,6 @@ type attachController struct {
 
 // attachMemory is what one reconciliation of a node passes to the next.
 type attachMemory struct {
-	inUse       []v1.UniqueVolumeName
 	unusedSince map[string]time.Time
 	reported    sets.Set[eventKey]
 }
@@ -134,11 +133,7 @@ func (c *attachController) confirmVolumesInUse(ctx context.Context, cached *v1.N
 }
 
 func (c *attachController) remember(v attachView, d attachDecision, reported sets.Set[eventKey]) {
-	m := attachMemory{v.lastInUse, d.unusedSince, reported}
-	if v.node != nil {
-		m.inUse = v.node.Status.VolumesInUse
-	}
-	if c.memory[v.name] = m; len(v.attachments)+len(v.wanted) == 0 {
+	if c.memory[v.name] = (attachMemory{d.unusedSince, reported}); len(v.attachments)+len(v.wanted) == 0 {
 		delete(c.memory, v.name)
 	}
 	if c.blocked.Delete(v.name); len(d.rejected) > 0 {
@@ -184,7 +179,7 @@ func (c *attachController) updateNodeStatus(ctx context.Context, v attachView, a
 func (c *attachController) newView(name string, all []*storagev1.VolumeAttachment) attachView {
 	m := c.memory[name]
 	v := attachView{
-		name: name, wanted: c.wantedOn(name), now: c.clock.Now(), volume: c.volumeNamed, lastInUse: m.inUse, unusedSince: m.unusedSince,
+		name: name, wanted: c.wantedOn(name), now: c.clock.Now(), volume: c.volumeNamed, unusedSince: m.unusedSince,
 	}
 	if node, err := c.nodes.Get(name); err == nil {
 		v.node = node

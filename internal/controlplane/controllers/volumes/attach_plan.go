@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// forceDetachAfter is how long a volume must be unused before it is detached from a NotReady or deleted node, which cannot
+// forceDetachAfter is how long a volume must be unused before it is detached from a NotReady node, which cannot
 // confirm the unmount.
 const forceDetachAfter = 6 * time.Minute
 
@@ -38,8 +38,6 @@ type attachView struct {
 	attachments []*storagev1.VolumeAttachment
 	volume      func(name string) *v1.PersistentVolume // nil if the volume does not exist
 	now         time.Time
-	// lastInUse is the last status.volumesInUse of a deleted Node, whose host may still run.
-	lastInUse []v1.UniqueVolumeName
 	// unusedSince is the previous decision's field of that name.
 	unusedSince map[string]time.Time
 }
@@ -107,11 +105,10 @@ func (v attachView) attached(detach []*storagev1.VolumeAttachment) (list []v1.At
 }
 
 // detachableIn returns the time until a volume may be detached. It is 0 if the node has unmounted the volume or has the
-// out-of-service taint.
+// out-of-service taint, or if the Node was deleted: a host that still runs registers it again.
 func (v attachView) detachableIn(a *storagev1.VolumeAttachment, unusedSince time.Time) time.Duration {
-	node := cmp.Or(v.node, &v1.Node{Status: v1.NodeStatus{VolumesInUse: v.lastInUse}})
-	switch {
-	case outOfService(node) || !slices.ContainsFunc(node.Status.VolumesInUse, v.nameMatcher(a)):
+	switch node := v.node; {
+	case node == nil || outOfService(node) || !slices.ContainsFunc(node.Status.VolumesInUse, v.nameMatcher(a)):
 		return 0
 	case isNodeReady(node):
 		return forceDetachAfter // wait for the node to report the unmount

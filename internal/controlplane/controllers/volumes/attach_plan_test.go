@@ -65,18 +65,32 @@ func TestForcedDetachCountsFromTheLastPod(t *testing.T) {
 	have := []*storagev1.VolumeAttachment{newAttachment(attachmentName(volume, "n"), volume, "n")}
 	have[0].Status.Attached = true
 	inUse := []v1.UniqueVolumeName{nameInNodeStatus(volume)}
-	for name, v := range map[string]attachView{
-		"long unreachable": {node: &v1.Node{Status: v1.NodeStatus{VolumesInUse: inUse, Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionUnknown}}}}},
-		"deleted":          {lastInUse: inUse},
-	} {
-		v.attachments, v.now, v.volume = have, time.Unix(1e9, 0), func(string) *v1.PersistentVolume { return volume }
-		d := planAttachments(v, have)
-		if len(d.detach) != 0 || len(d.attached) != 1 || d.recheck != forceDetachAfter {
-			t.Errorf("%s, at first: %+v", name, d)
-		}
-		v.now, v.unusedSince = v.now.Add(d.recheck), d.unusedSince
-		if d = planAttachments(v, have); len(d.detach) != 1 || len(d.attached) != 0 {
-			t.Errorf("%s, later: %+v", name, d)
-		}
+	unreachable := []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionUnknown}}
+	v := attachView{
+		node: &v1.Node{Status: v1.NodeStatus{VolumesInUse: inUse, Conditions: unreachable}}, attachments: have, now: time.Unix(1e9, 0),
+		volume: func(string) *v1.PersistentVolume { return volume },
+	}
+
+	d := planAttachments(v, have)
+	if len(d.detach) != 0 || len(d.attached) != 1 || d.recheck != forceDetachAfter {
+		t.Errorf("at first: %+v", d)
+	}
+	v.now, v.unusedSince = v.now.Add(d.recheck), d.unusedSince
+	if d = planAttachments(v, have); len(d.detach) != 1 || len(d.attached) != 0 {
+		t.Errorf("later: %+v", d)
+	}
+}
+
+func TestVolumeOfADeletedNodeWaitsOnlyForItsPods(t *testing.T) {
+	volume := csiVolume("v")
+	have := []*storagev1.VolumeAttachment{newAttachment(attachmentName(volume, "n"), volume, "n")}
+	v := attachView{attachments: have, wanted: map[string]wantedVolume{have[0].Name: {volume: volume}}}
+	if d := planAttachments(v, have); len(d.detach) != 0 {
+		t.Errorf("with a pod: %+v", d)
+	}
+
+	v.wanted = nil
+	if d := planAttachments(v, have); len(d.detach) != 1 {
+		t.Errorf("without a pod: %+v", d)
 	}
 }
