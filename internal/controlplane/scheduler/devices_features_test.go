@@ -7,7 +7,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 // addSlice publishes a ResourceSlice with the given spec, and a class for its devices.
@@ -54,6 +57,51 @@ func TestDevicesConsumeTheNodesResources(t *testing.T) {
 	c.eventuallyRejected("second", "1 Insufficient cpu, 1 node does not declare")
 	c.must(c.Client.CoreV1().Pods(ns).Delete(t.Context(), "first", *metav1.NewDeleteOptions(0)))
 	c.eventuallyOn("second", "n")
+}
+
+func TestNominatedPodsReserveWhatTheirDevicesConsume(t *testing.T) {
+	c := start(t)
+	c.addNode("n", "6", declaring("DRAExtraNodeAllocatableResources"))
+	c.addSlice(`devices: [{name: a, nodeAllocatableResources: {cpu: {mapping: {deviceMultiplier: 4}}}}]`)
+	c.addClaim("claim", "")
+	c.addPod("victim", "2")
+	c.eventuallyOn("victim", "n")
+	c.addPod("high", "1", using("claim"), c.addHighPriority())
+	c.eventually("the node is nominated", func() bool { return c.pod("high").Status.NominatedNodeName == "n" })
+
+	c.addPod("low", "2")
+	c.eventuallyRejected("low", "Insufficient cpu")
+	c.must(c.Client.CoreV1().Pods(ns).Delete(t.Context(), "victim", *metav1.NewDeleteOptions(0)))
+	c.eventuallyOn("high", "n")
+}
+
+func TestANewLeaderReservesWhatNominatedPodsDevicesConsume(t *testing.T) {
+	c := startServer(t)
+	c.addNode("n", "8", declaring("DRAExtraNodeAllocatableResources"))
+	c.addSlice(`devices: [{name: a, nodeAllocatableResources: {cpu: {mapping: {deviceMultiplier: 2}}}}]`)
+	c.addClaim("claim", "")
+	pods := c.Client.CoreV1().Pods(ns)
+	patch := func(name, status string) {
+		_, err := pods.Patch(t.Context(), name, types.MergePatchType, []byte(`{"status": `+status+`}`), metav1.PatchOptions{}, "status")
+		c.must(err)
+	}
+	for victim, cpu := range map[string]string{"quick": "3", "slow": "2"} {
+		c.addPod(victim, cpu, func(p *v1.Pod) { p.Spec.NodeName = "n" })
+		patch(victim, `{"conditions": [{"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}]}`)
+		c.must(pods.Delete(t.Context(), victim, metav1.DeleteOptions{}))
+	}
+	c.addPod("high", "5", using("claim"), c.addHighPriority())
+	patch("high", `{"nominatedNodeName": "n"}`)
+	c.eventually("the cache has the nomination", func() bool {
+		cached, err := informer.Pods(c.Server.Server.Informers()).Lister().Pods(ns).Get("high")
+		return err == nil && cached.Status.NominatedNodeName == "n"
+	})
+	c.runScheduler()
+	c.eventuallyRejected("high", "terminating pod on the nominated node")
+
+	c.must(pods.Delete(t.Context(), "quick", *metav1.NewDeleteOptions(0)))
+	c.addPod("low", "1")
+	c.eventuallyRejected("low", "Insufficient cpu")
 }
 
 func TestListAttributesAndSkippedNodeOperations(t *testing.T) {

@@ -38,6 +38,18 @@ func filterExtraResources(p *placement, n *node) []Reason {
 	return filterResources(&placement{pod: p.pod.withExtra(n.name, extra), request: p.request}, n)
 }
 
+// reserveExtra makes a pod that fits nowhere reserve what its devices would consume of its nominated node. It chooses
+// them itself, because a filter that comes earlier may have rejected the node.
+func (c *Cluster) reserveExtra(r PodRequest) {
+	p, nominated := c.nominated[r.Pod.UID]
+	if !nominated || p.node.object == nil || r.devices() == nil {
+		return
+	}
+	if len(filterClaims[DeviceAllocator](&placement{request: r}, p.node)) == 0 {
+		c.setNomineeExtra(r.Pod, r.extraResources(p.node.name))
+	}
+}
+
 // recordExtra writes the extra resources to the pod's status, where the node reads them. It also clears those of an
 // earlier attempt.
 func (s *Scheduler) recordExtra(ctx context.Context, b *binding) error {

@@ -11,6 +11,8 @@ import (
 type nominee struct {
 	assignedPod
 	victims []*v1.Pod // pods being preempted to make room for this pod
+
+	extra []v1.ExtraNodeAllocatableResource // what its devices would consume of the node
 }
 
 // Nominate reserves a node's resources for a pod that is waiting for preempted pods to terminate. An empty node name
@@ -34,8 +36,18 @@ func (c *Cluster) UpdateNominee(pod *v1.Pod) {
 	if p, ok := c.nominated[pod.UID]; ok {
 		i := slices.Index(p.node.nominees, p.podInfo)
 		p.podInfo = newPodInfo(pod)
+		counted := p.withExtra(p.node.name, p.extra)
+		p.requests, p.nonZeroRequests = counted.requests, counted.nonZeroRequests
 		p.node.nominees[i] = p.podInfo
 		c.nodeChanged(p.node)
+	}
+}
+
+// setNomineeExtra makes a nominated pod reserve the extra resources too.
+func (c *Cluster) setNomineeExtra(pod *v1.Pod, extra []v1.ExtraNodeAllocatableResource) {
+	if p, ok := c.nominated[pod.UID]; ok {
+		p.extra = extra
+		c.UpdateNominee(pod)
 	}
 }
 

@@ -96,9 +96,10 @@ func (c *Cluster) restorePod(pod *v1.Pod, earlier *Cluster) {
 	case pod.Spec.NodeName != "" || podspec.IsTerminal(pod):
 		c.SetPod(pod)
 	case assumed:
-		c.Assume(newPodInfo(pod), nodeName)
+		c.Assume(newPodInfo(pod).withExtra(nodeName, earlier.pods[pod.UID].Status.ExtraNodeAllocatableResources), nodeName)
 	case nominee != nil:
 		c.Nominate(pod, nominee.node.name)
 		c.SetVictims(pod.UID, nominee.victims)
+		c.setNomineeExtra(pod, nominee.extra)
 	}
 }

@@ -40,6 +40,9 @@ func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr
 		s.cluster.SetVictims(pod.UID, found.Victims)
 	}
 	fitErr.deallocated = on["DynamicResources"] && deallocate(ctx, fitErr.placement.request) && found == nil
+	if fitErr.AllNodes == "" {
+		s.cluster.reserveExtra(fitErr.placement.request)
+	}
 	s.queue.AddUnschedulable(pod.UID, fitErr.FailedFilters(), s.config.Clock.Now())
 	s.reporter.report(pod, statusUpdate{v1.PodReasonUnschedulable, fitErr.Error(), nomination, nodeName})
 }
