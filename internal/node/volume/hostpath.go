@@ -123,7 +123,7 @@ func checkHostPath(node *Config, source *v1.HostPathVolumeSource) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("hostPath type check failed: %s is not a %s", source.Path, expected)
+		return fmt.Errorf("hostPath %s doesn't exist", source.Path)
 	case err != nil:
 		return fmt.Errorf("hostPath type check failed, %s is not a %s, unable to determine its type: %w", source.Path, expected, err)
 	}

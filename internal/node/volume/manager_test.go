@@ -338,7 +338,7 @@ func TestHostPathTypes(t *testing.T) {
 		{missing, v1.HostPathUnset, ""},
 		{dir, v1.HostPathDirectory, ""},
 		{file, v1.HostPathDirectory, "hostPath type check failed: " + file + " is not a directory, it's a file"},
-		{missing, v1.HostPathDirectory, "hostPath type check failed: " + missing + " is not a directory"},
+		{missing, v1.HostPathDirectory, "hostPath " + missing + " doesn't exist"},
 		{file, v1.HostPathFile, ""},
 		{dir, v1.HostPathFileOrCreate, "hostPath type check failed: " + dir + " is not a file, it's a directory"},
 		{socket, v1.HostPathSocket, ""},

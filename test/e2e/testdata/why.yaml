@@ -197,7 +197,7 @@ cases:
   objects:
   - {<<: *pod, spec: {volumes: [{name: v, hostPath: {path: /nonesuch, type: Directory}}], containers: [{<<: *idle, volumeMounts: [{name: v, mountPath: /v}]}]}}
   ask: app
-  cause: '/nonesuch is not a directory'
+  cause: "/nonesuch doesn't exist"
   advice: 'create the path'
 - name: directory-on-file
   objects:

@@ -85,7 +85,7 @@ var nodeMessages = []knownMessage{
 	known(`runAsNonRoot`, "set runAsUser to a non-root user, or use an image that runs as one"),
 	known(`references non-existent (?:config|secret) key: (\S+)`,
 		"add the key $1 to the volume's source, or remove it from the volume's items"),
-	known(`hostPath type check failed`, "create the path on the node, or correct the volume's path or type"),
+	known(`hostPath (?:type check failed|.+ doesn't exist)`, "create the path on the node, or correct the volume's path or type"),
 	known(`MountVolume\..*: path "[^"]+" does not exist`,
 		"create the path on the node, or correct the PersistentVolume's path or nodeAffinity"),
 	known(`invalid reference format`, "correct the image name: it has the form [REGISTRY/]NAME[:TAG], with NAME in lower case"),
