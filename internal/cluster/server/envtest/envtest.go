@@ -26,9 +26,7 @@ func Install(s kubeversion.Selection) (string, error) {
 		return "", err
 	}
 	dir := filepath.Join(cache, "proa", "envtest", version.Proa)
-	if flags != "" { // suites for several versions may run concurrently
-		dir += fmt.Sprintf("-%.4x", sha256.Sum256([]byte(flags)))
-	}
+	dir += fmt.Sprintf("-%.4x", sha256.Sum256([]byte(flags))) // suites for several versions may run concurrently
 	if err := trust.CheckTarget(dir); err != nil {
 		return "", err
 	}
@@ -44,12 +42,11 @@ func Install(s kubeversion.Selection) (string, error) {
 	return "export KUBEBUILDER_ASSETS=" + quoteShell(dir), nil
 }
 
-// serverFlags validates s, and returns the shell words that select it.
+// serverFlags validates s, and returns the shell words that select it. They name the latest version too, because the
+// scripts outlive an upgrade of the binary that they run.
 func serverFlags(s kubeversion.Selection) (flags string, _ error) {
 	api, err := s.Resolve()
-	if api.Minor() != kubeversion.Latest {
-		flags = " --kubernetes-version=" + api.Minor().String()
-	}
+	flags = " --kubernetes-version=" + api.Minor().String()
 	for _, gate := range s.FeatureGates {
 		flags += " --feature-gates=" + quoteShell(gate)
 	}
