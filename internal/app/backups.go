@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"filippo.io/age"
 	"golang.org/x/sync/errgroup"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -19,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/server/backupalarm"
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/kube/kubeclient"
 	"github.com/proa-project/proa/internal/sys/wallclock"
 )
@@ -39,6 +41,9 @@ func (s *system) startBackups(ctx context.Context, components *errgroup.Group) {
 		components.Go(func() error {
 			return s.backups().Schedule(s.config.SnapshotInterval, &s.controlPlane.snapshots, s.log).Run(ctx)
 		})
+	}
+	if s.hasOffsiteBackups() {
+		components.Go(func() error { s.offsiteBackups().Enroll(ctx); return nil })
 	}
 	if !s.hasSnapshots() && !s.hasOffsiteBackups() {
 		return
@@ -89,8 +94,12 @@ func (s *system) offsiteBackups() offsite.Schedule {
 		Etcd: store.Client(), Open: s.openBucket, Write: s.writeOffsiteBackup, Stored: s.noteBackup,
 		Local:   offsite.Local{Dir: s.layout.Snapshots(), Reserve: s.backups().Reserve},
 		Started: s.began, Now: wallclock.System.Now, Log: s.log,
-		Retirements: func() int { return len(s.controlPlane.credentials.get().Keyring().RetiredTokenKeys) },
-		Ready:       func() bool { return s.checkReady() == nil && !s.controlPlane.settings.get().Changing() },
+		Key: func() (*age.HybridIdentity, error) {
+			return s.controlPlane.backupKey.Load(etcd.BackupKey(s.layout.Etcd()))
+		},
+		Predecessors: etcd.Predecessors(s.layout.Etcd()),
+		Retirements:  func() int { return len(s.controlPlane.credentials.get().Keyring().RetiredTokenKeys) },
+		Ready:        func() bool { return s.checkReady() == nil && !s.controlPlane.settings.get().Changing() },
 	}
 	schedule.Settings.S3Config = s.config.S3File()
 	return schedule

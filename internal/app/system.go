@@ -12,6 +12,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/isolation/enclave"
 	"github.com/proa-project/proa/internal/cluster/operation/localnode"
+	"github.com/proa-project/proa/internal/cluster/operation/offsite"
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
 	"github.com/proa-project/proa/internal/cluster/server/standby"
 	"github.com/proa-project/proa/internal/cluster/server/startup"
@@ -86,6 +87,7 @@ type controlPlaneSlots struct {
 	localNodes  slot[localnode.Supervisor]
 	scheduler   leader.Scheduler
 	snapshots   backup.Health
+	backupKey   offsite.ServerKey
 
 	// writeKubeconfig writes the admin kubeconfig once. It runs alongside the rest of the start, as it may wait for a key.
 	writeKubeconfig func() error

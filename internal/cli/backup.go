@@ -29,6 +29,9 @@ func (h owner) Backup(ctx context.Context, opts command.BackupOptions, args []st
 	if err := checkBucketFlags(args, opts.S3Config != ""); err != nil {
 		return err
 	}
+	if opts.TakeOver {
+		return h.takeOver(ctx, opts, args[0])
+	}
 	return writeBackup(ctx, h.out, h.progress, h.layout, opts, args[0])
 }
 

@@ -20,11 +20,13 @@ import (
 	"github.com/proa-project/proa/internal/cluster/operation/offsite"
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/cluster/state/datadir"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/advice"
 )
 
 // checkBucketFlags rejects the flags that would have no effect on a file.
@@ -96,6 +98,29 @@ func describeUpload(l layout.Layout, opts command.BackupOptions, place settings.
 	return o, err
 }
 
+// takeOver ends the provisional state of the cluster's backups in a bucket or directory.
+func (h owner) takeOver(ctx context.Context, opts command.BackupOptions, url string) error {
+	cluster := config.PeekCluster(h.layout)
+	if cluster.ID == "" || !etcd.HasState(h.layout.Etcd()) {
+		return fmt.Errorf("%s has no embedded etcd: run --take-over on a server of the cluster", h.layout.Data)
+	}
+	incarnation, err := etcd.Incarnation(h.layout.Etcd())
+	if err := cmp.Or(err, etcd.CheckCurrent(h.layout.Etcd())); err != nil {
+		return err
+	}
+
+	store, _, err := locateBackups(ctx, h.layout, url, opts.S3Config)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	if err := store.TakeOver(ctx, offsite.OriginOf(cluster.ID, incarnation)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(h.out, "a restore from %s now takes this cluster's latest backup\n", url)
+	return err
+}
+
 // locateBackups opens the directory that url names or is in. It also returns the backup's name, if url has one.
 func locateBackups(ctx context.Context, l layout.Layout, url, s3File string) (store *offsite.Store, name string, err error) {
 	if !settings.IsBucket(url) {
@@ -128,13 +153,17 @@ func (h owner) downloadBackup(ctx context.Context, opts command.RestoreOptions, 
 		return nil, err
 	}
 	if name == "" {
-		all, err := store.List(ctx)
-		if err != nil {
+		all, listErr := store.List(ctx)
+		takeovers, err := store.Takeovers(ctx)
+		if err := cmp.Or(listErr, err); err != nil {
 			return nil, err
 		}
-		latest, err := offsite.Latest(all, config.PeekCluster(h.layout).ID)
+		latest, err := offsite.Latest(all, takeovers, config.PeekCluster(h.layout).ID)
 		if lack, ok := errors.AsType[offsite.LacksVolumesError](err); ok {
 			err = adviseChoice(store, lack)
+		} else if both, ok := errors.AsType[offsite.ProvisionalError](err); ok {
+			err = fmt.Errorf("%w. Specify one of these URLs, or add --list to see all:\n  confirmed:    %s\n  provisional:  %s",
+				err, store.URL(both.Confirmed.Name()), store.URL(both.Provisional.Name()))
 		} else if err != nil && len(all) > 0 {
 			err = fmt.Errorf("%w: add --list, and specify one of the URLs that it prints", err)
 		}
@@ -178,7 +207,7 @@ func (h owner) listBucket(ctx context.Context, opts command.RestoreOptions, url 
 }
 
 // reportResumedBackups tells the user of a restore where the cluster will upload to.
-func reportResumedBackups(out io.Writer, b settings.Backup) {
+func reportResumedBackups(out io.Writer, l layout.Layout, b settings.Backup) {
 	if !b.To.IsSet() {
 		return
 	}
@@ -189,6 +218,10 @@ func reportResumedBackups(out io.Writer, b settings.Backup) {
 		how = "not encrypted"
 	}
 	fmt.Fprintf(out, "the cluster resumes its backups to %s, %s; if this is a rehearsal, start it with --backup-to=\"\"\n", b.To, how)
+	if len(etcd.Predecessors(l.Etcd())) == 0 {
+		takeOver := datadir.Reader(l.Data).Line(advice.Run("backup " + b.To.String() + " --take-over"))
+		fmt.Fprintln(out, "those backups are provisional; once this cluster has replaced the original, run:", takeOver)
+	}
 }
 
 // backupLines returns the lines of the status about off-site backups.

@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/advice"
+	"github.com/proa-project/proa/internal/sys/pace"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -69,26 +70,27 @@ func (h owner) KeysRetire(ctx context.Context, opts command.KeysRetireOptions, _
 		return errors.New("the old keys are still needed, and nothing was changed; " +
 			"--force retires them anyway, and everything listed above loses access")
 	}
-	return h.awaitBackupOfNewKeys(ctx)
+	waiting, cancel := context.WithTimeout(ctx, backupPatience)
+	defer cancel()
+	return awaitBackupOfNewKeys(waiting, h.progress, control.Dial(h.layout.Control()).Status)
 }
 
 // backupPatience is how long `proa keys retire` waits for the scheduled backup that it causes.
 const backupPatience = 2 * time.Minute
 
 // awaitBackupOfNewKeys waits until a restore from the scheduled backups would no longer bring the retired keys back.
-func (h owner) awaitBackupOfNewKeys(ctx context.Context) error {
-	client := control.Dial(h.layout.Control())
-	announce := sync.OnceFunc(func() { fmt.Fprintln(h.progress, "Waiting for a scheduled backup with the new keys") })
-	for end := time.Now().Add(backupPatience); ; time.Sleep(500 * time.Millisecond) {
-		status, err := client.Status(ctx)
-		if err != nil || status.Backup == nil || !status.Backup.RetiredKeys {
-			return err
+// Only a status that shows this ends the wait early.
+func awaitBackupOfNewKeys(ctx context.Context, progress io.Writer, status func(context.Context) (control.Status, error)) error {
+	announce := sync.OnceFunc(func() { fmt.Fprintln(progress, "Waiting for a scheduled backup with the new keys") })
+	for {
+		if now, err := status(ctx); err == nil && (now.Backup == nil || !now.Backup.RetiredKeys) {
+			return nil
 		}
-		if time.Now().After(end) {
+		announce()
+		if !pace.Sleep(ctx, 500*time.Millisecond) {
 			return advice.Errorf("the old keys are retired, but the latest scheduled backup still has them; %s shows when the next one is complete",
 				advice.Run("status"))
 		}
-		announce()
 	}
 }
 

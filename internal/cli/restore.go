@@ -135,7 +135,7 @@ func printRestored(ctx context.Context, out io.Writer, c lifecycle.RestoreConfig
 			"compare them with those in %s before you start\n", done.Unused)
 	}
 	if !c.SettingsOnly {
-		reportResumedBackups(out, savedSettings(ctx, c.Layout).Backup)
+		reportResumedBackups(out, c.Layout, savedSettings(ctx, c.Layout).Backup)
 	}
 	if len(done.MissingFlags) > 0 {
 		fmt.Fprintln(out, "these flags were not restored; pass those that still apply to `proa up`:", done.MissingFlags)

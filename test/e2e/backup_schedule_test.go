@@ -47,3 +47,45 @@ func TestScheduledBackupHasTheVolumesOfAnAgent(t *testing.T) {
 		}
 	}
 }
+
+// awaitScheduledBackup returns the status once the schedule has a backup that is not the given one.
+func awaitScheduledBackup(s *session, after string) control.Backup {
+	var status control.Status
+	s.until("there is a new scheduled backup", func() bool {
+		out, _ := s.cluster.Proa(s.Context(), "status", "-o", "json")
+		return json.Unmarshal([]byte(out), &status) == nil && status.Backup != nil && status.Backup.Last != "" && status.Backup.Last != after
+	})
+	return *status.Backup
+}
+
+func TestScheduledBackupsWithoutVolumesAcrossRestores(t *testing.T) {
+	s := alone(t)
+	dir := t.TempDir()
+	proaOn(t, s.cluster, "up", "--backup-to", dir, "--backup-recipients", "none")
+	original := awaitScheduledBackup(s, "")
+	if files, _ := filepath.Glob(dir + "/*"); len(files) != 1 || original.Repository != "" {
+		t.Errorf("got %v and the repository %q, want one object for a cluster without volumes", files, original.Repository)
+	}
+
+	// A restore in place takes over by itself.
+	proaOn(t, s.cluster, "down")
+	proaOn(t, s.cluster, "restore", dir)
+	proaOn(t, s.cluster, "up")
+	successor := awaitScheduledBackup(s, original.Last)
+
+	// One on an empty host may be a rehearsal.
+	proaOn(t, s.cluster, "down", "--purge")
+	s.contains(proaOn(t, s.cluster, "restore", dir), successor.Last, "--take-over")
+	proaOn(t, s.cluster, "up")
+	provisional := awaitScheduledBackup(s, successor.Last)
+	s.contains(proaOn(t, s.cluster, "status"), "its backups are provisional")
+	proaOn(t, s.cluster, "down")
+	if out, err := s.cluster.Proa(t.Context(), "restore", dir); err == nil {
+		t.Fatalf("a restore has chosen by itself: %s", out)
+	} else {
+		s.contains(out+err.Error(), "confirmed:    "+successor.Last, "provisional:  "+provisional.Last)
+	}
+
+	proaOn(t, s.cluster, "backup", dir, "--take-over")
+	s.contains(proaOn(t, s.cluster, "restore", dir), "The latest backup is "+provisional.Last)
+}

@@ -11,6 +11,7 @@ type BackupOptions struct {
 	AllowPartial bool
 	Recipients   []string
 	S3Config     string
+	TakeOver     bool
 }
 
 func (t *Tree) backup() *cobra.Command {
@@ -27,12 +28,16 @@ The file has the cluster's private keys and Secrets, so only its owner can read 
 Use - to write it to standard output, and "proa restore" to restore it.
 
 A backup in S3-compatible storage is encrypted, gets a new name below the prefix, and
-is never deleted by proa. For scheduled ones, see --backup-to in "proa up --help".`,
+is never deleted by proa. For scheduled ones, see --backup-to in "proa up --help".
+
+A cluster that was restored on a new host may be a rehearsal, so "proa restore" never
+chooses its backups by itself. Run --take-over once it has replaced the original.`,
 		Example: `  proa backup cluster.tar.zst
   proa backup state.tar.zst --volumes=false
   proa backup cluster.tar.zst.age --recipients age1…
   proa backup - | ssh vault "umask 077; cat > $(date +%FT%T).tar.zst"
-  proa backup s3://backups/prod --recipients age1…`,
+  proa backup s3://backups/prod --recipients age1…
+  proa backup s3://backups/prod --take-over`,
 		Annotations: Declare(Changes, WritesFile),
 		Args:        cobra.ExactArgs(1),
 		RunE:        t.run(asOwner(Owner.Backup, &opts), forward),
@@ -42,6 +47,8 @@ is never deleted by proa. For scheduled ones, see --backup-to in "proa up --help
 		"warn instead of failing if a volume is unreachable or cannot be saved consistently")
 	cmd.Flags().StringSliceVar(&opts.Recipients, "recipients", nil,
 		"age public keys to encrypt the backup for, or none for clear text (default for a bucket: the cluster's --backup-recipients)")
+	cmd.Flags().BoolVar(&opts.TakeOver, "take-over", false,
+		"write no backup, but make a restore from the bucket or directory choose this cluster's backups")
 	addS3Flag(cmd, &opts.S3Config)
 	return cmd
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/backup/restic"
 	"github.com/proa-project/proa/internal/cluster/state/host"
 	"github.com/proa-project/proa/internal/cluster/state/userdata"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
@@ -235,7 +236,16 @@ func (r *restore) stageState(context.Context) error {
 
 	r.done.Keys = state.Keys
 	r.done.Shared = len(r.files.Servers) > 1 || len(join.OtherServers(r.Layout)) > 0
-	return os.Remove(snapshot)
+	return errors.Join(os.Remove(snapshot), r.noteReplaced())
+}
+
+// noteReplaced lets the staged state take over the off-site backups, if it replaces its own cluster.
+func (r *restore) noteReplaced() error {
+	staging := backup.Staging(r.Layout)
+	if config.PeekCluster(staging).ID != config.PeekCluster(r.Layout).ID {
+		return nil
+	}
+	return etcd.NoteReplaced(staging.Etcd(), r.Layout.Etcd())
 }
 
 // result adds what has become of the user's data.

@@ -105,7 +105,7 @@ func (u *undo) putBackState(ctx context.Context) error {
 		return fmt.Errorf("%w; to put back only the volumes, add --volumes", err)
 	}
 	u.done.Keys = state.Keys
-	if err := u.readState(ctx); err != nil {
+	if err := cmp.Or(u.noteReplaced(), u.readState(ctx)); err != nil {
 		return err
 	}
 	return cmp.Or(u.revokeJoinTokens(ctx), u.saveState(ctx))

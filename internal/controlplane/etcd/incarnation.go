@@ -22,9 +22,11 @@ import (
 //
 // The files below are in the member directory, so that they are replaced atomically with the state.
 const (
-	incarnationFile = "incarnation"
-	supersededFile  = "superseded"
-	joiningFile     = "joining" // exists until a new member has received the state
+	incarnationFile  = "incarnation"
+	predecessorsFile = "predecessors"
+	backupKeyFile    = "backup.key"
+	supersededFile   = "superseded"
+	joiningFile      = "joining" // exists until a new member has received the state
 )
 
 // ForcedRecovery is the text that `proa recover --force` writes to the recovery marker file. Without --force, the
@@ -61,6 +63,24 @@ func writeIncarnation(dir string, n int64) error {
 	}
 	return atomicfile.Write(filepath.Join(memberDir(dir), incarnationFile), fmt.Appendln(nil, n), 0o600)
 }
+
+// Predecessors returns the incarnations that the one in dir has replaced on this host, as far as they are known.
+func Predecessors(dir string) (all []int64) {
+	_ = atomicfile.ReadJSON(filepath.Join(memberDir(dir), predecessorsFile), &all)
+	return all
+}
+
+// NoteReplaced records in dir that its state is about to replace an earlier one of the same cluster, if old has any.
+func NoteReplaced(dir, old string) error {
+	replaced, err := Incarnation(old)
+	if err != nil || !HasState(old) {
+		return nil //nolint:nilerr // a restore must be able to replace a corrupt state
+	}
+	return atomicfile.WriteJSON(filepath.Join(memberDir(dir), predecessorsFile), append(Predecessors(old), replaced))
+}
+
+// BackupKey returns the path of a secret that lasts as long as the member, and is in no copy of its state.
+func BackupKey(dir string) string { return filepath.Join(memberDir(dir), backupKeyFile) }
 
 // Supersede marks the etcd data in dir as obsolete and returns ErrSuperseded. Call it when the given server reports
 // that the cluster was restored or recovered without this member. Later starts fail unless ForceNewCluster is set.
@@ -121,6 +141,9 @@ func reincarnate(ctx context.Context, c Config, log *zap.Logger) error {
 			return err
 		}
 		if _, err := restoreDatabase(databaseFile(c.Dir), staging, log); err != nil {
+			return err
+		}
+		if err := NoteReplaced(staging, c.Dir); err != nil {
 			return err
 		}
 		if err := os.Rename(memberDir(c.Dir), previous); err != nil {

@@ -3,6 +3,7 @@ package offsite
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"slices"
@@ -30,6 +31,10 @@ func (s Schedule) attempt(ctx context.Context, r *record) error {
 	defer func() { r.Damage.note(repos.damaged, s.Now()) }()
 	abortErr := store.abortUnfinished(ctx, s.object(r.Running, StateOnly))
 
+	if err := s.inherit(ctx, store); err != nil { // the backup is then provisional, and the next one tries again
+		s.Log.Warn("Failed to take over the backups", "err", err)
+	}
+
 	// The name says whether volumes are missing, and an upload cannot be renamed.
 	contents := r.contents(s.Settings)
 	result, err := s.upload(ctx, repos, r.Running, contents)
@@ -49,12 +54,15 @@ func (s Schedule) attempt(ctx context.Context, r *record) error {
 	s.stored(ctx, r.Running, result.claims)
 	*r = r.succeed(s.Settings, result.Object, result.claims)
 	r.Good.describe(result, repos, s.Now())
+	if contest, err := s.contest(ctx, store); err == nil {
+		r.Contest = contest
+	}
 	if awaitsVolumes {
 		*r = r.postpone(true, s.Now())
 	}
 	// The next uploader must know which copies are left. If this fails, step tries again.
 	if s.save(ctx, *r) == nil {
-		s.prune(ctx, repos, r, result.Object, abortErr)
+		s.prune(ctx, repos, r, result, abortErr)
 	}
 	return nil
 }
@@ -65,13 +73,15 @@ func (s Schedule) object(a attempt, contents Contents) Object {
 
 type uploaded struct {
 	Object
+	sum       []byte // SHA-256
 	claims    []backup.Claim
 	increment *backup.Increment // nil if it has used no repository
 	began     bool              // Write has produced data, even if it has then failed
 }
 
 func (s Schedule) upload(ctx context.Context, repos *repositories, a attempt, contents Contents) (u uploaded, err error) {
-	u.Object, err = repos.store.upload(ctx, s.object(a, contents), s.Settings.Recipients, func(w io.Writer, o Object) (err error) {
+	hash := sha256.New()
+	u.Object, err = repos.store.upload(ctx, s.object(a, contents), s.Settings.Recipients, hash, func(w io.Writer, o Object) (err error) {
 		u.claims, err = s.Write(ctx, noticingWriter{w, &u.began}, contents, func() (_ *backup.Increment, err error) {
 			u.increment, err = repos.increment(ctx, o, a)
 			return u.increment, err
@@ -81,6 +91,7 @@ func (s Schedule) upload(ctx context.Context, repos *repositories, a attempt, co
 		}
 		return repos.commit(ctx) // a former leader must not complete a backup whose data the next may have deleted
 	})
+	u.sum = hash.Sum(nil)
 	return u, err
 }
 
@@ -115,7 +126,7 @@ func (w noticingWriter) Write(p []byte) (int, error) {
 
 // prune reads back a sample, deletes the backups that have expired with the fresh one, and records what it has found or
 // could not delete.
-func (s Schedule) prune(ctx context.Context, repos *repositories, r *record, fresh Object, abortErr error) {
+func (s Schedule) prune(ctx context.Context, repos *repositories, r *record, fresh uploaded, abortErr error) {
 	// The fresh backup may rely on what turns out to be damaged. Then another follows, and only that makes others expire.
 	// If the storage keeps damaging data, the backups still follow their interval.
 	known := len(repos.damaged)
@@ -129,13 +140,20 @@ func (s Schedule) prune(ctx context.Context, repos *repositories, r *record, fre
 	if readErr != nil {
 		repos.close() // its index may be incomplete
 	}
+	old := func(all []Object) []Object {
+		return slices.DeleteFunc(expired(all, fresh.Object, s.Settings.Keep), r.Copies.needs)
+	}
+	kept, keptErr := repos.readBackKept(ctx, fresh, old)
+	if keptErr == nil {
+		r.Damage.Kept = kept[:min(len(kept), maxNamed)]
+	}
+	if slices.Contains(kept, fresh.Name()) {
+		repos.damaged = append(repos.damaged, fresh.Name())
+	}
 	if len(repos.damaged) > known {
 		return
 	}
 
-	old := func(all []Object) []Object {
-		return slices.DeleteFunc(expired(all, fresh, s.Settings.Keep), r.Copies.needs)
-	}
 	objectsErr := repos.store.prune(ctx, old)
 	incomplete, dataErr := repos.prune(ctx, old)
 	if dataErr == nil || errors.Is(dataErr, restic.ErrUnknownNeeds) {
@@ -148,6 +166,6 @@ func (s Schedule) prune(ctx context.Context, repos *repositories, r *record, fre
 		dataErr = nil
 	}
 
-	r.Good.Error = oneLine(cmp.Or(objectsErr, dataErr, readErr, abortErr, s.Local.removeUpTo(fresh.Contents, "")))
+	r.Good.Error = oneLine(cmp.Or(objectsErr, dataErr, readErr, keptErr, abortErr, s.Local.removeUpTo(fresh.Contents, "")))
 	r.Good.Hidden = oneLine(repos.store.pruneVersions(ctx, old))
 }

@@ -7,6 +7,8 @@
 // A scheduled backup has its volumes in a restic repository next to it, as a snapshot that is tagged with its name (see
 // docs/adr/0041-a-restic-repository.md). The snapshot is stored before the object, and deleted after it.
 //
+// The backups of a restored cluster are provisional until its Takeover.
+//
 // Schedule runs on the server that leads the controllers, and keeps its progress in etcd, from which all servers report it.
 // The endpoint and the credentials come from one file, and from nowhere else.
 package offsite

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -135,26 +134,11 @@ func (o Object) isAbandonedBy(next Object) bool {
 	return o.Cluster == next.Cluster && next.Created.Sub(o.Created) > longestUpload
 }
 
-// isOvertaken reports whether a cluster that was restored from the origin has begun to write backups since the origin's
-// last one. Latest would take it for the origin's successor, until the origin shows that it is still running.
-func isOvertaken(all []Object, origin Origin) bool {
-	var last int64
-	first := map[int64]int64{} // by incarnation
-	for _, o := range all {
-		if o.Origin == origin {
-			last = max(last, o.Sequence)
-		} else if o.Cluster == origin.Cluster && o.Incarnation > origin.Incarnation {
-			first[o.Incarnation] = min(o.Sequence, cmp.Or(first[o.Incarnation], o.Sequence))
-		}
-	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(first)), func(sequence int64) bool { return sequence >= last })
-}
-
 // Latest returns the backup that was written last, or an error if the user may mean another. clusterID is that of the
-// cluster to replace, or "" on an empty host. The input must be sorted as List returns it.
-func Latest(all []Object, clusterID string) (Object, error) {
+// cluster to replace, or "" on an empty host. The input must be sorted as the Store returns it.
+func Latest(all []Object, takeovers []Takeover, clusterID string) (Object, error) {
 	if clusterID != "" {
-		all = slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Cluster != digest(clusterID) })
+		all = ofCluster(all, digest(clusterID))
 		if len(all) == 0 {
 			return Object{}, errors.New("there is no backup of this host's cluster")
 		}
@@ -163,16 +147,13 @@ func Latest(all []Object, clusterID string) (Object, error) {
 		return Object{}, errors.New("there is no backup")
 	}
 
-	last, pastOwnIncarnation := all[0], false
-	for _, o := range all[1:] {
-		interleaved := o.Incarnation > last.Incarnation || (o.Incarnation == last.Incarnation && pastOwnIncarnation)
-		switch {
-		case o.Cluster != last.Cluster:
-			return Object{}, errors.New("there are backups of several clusters")
-		case interleaved:
-			return Object{}, errors.New("the cluster and one that was restored from it have both written backups")
-		}
-		pastOwnIncarnation = pastOwnIncarnation || o.Incarnation != last.Incarnation
+	if all[len(all)-1].Cluster != all[0].Cluster {
+		return Object{}, errors.New("there are backups of several clusters")
+	}
+	now := standingOf(all, takeovers)
+	last := now.last
+	if len(now.rivals) > 0 {
+		return Object{}, ProvisionalError{Confirmed: last, Provisional: now.rivals[0]}
 	}
 
 	hasMore := func(o Object) bool {

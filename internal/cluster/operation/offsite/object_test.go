@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,7 +86,7 @@ func TestRetentionKeepsTheLastBackupsWhateverTheClock(t *testing.T) {
 			old := expired(bucket, fresh, settings.Keep{Last: keep})
 			bucket = slices.DeleteFunc(bucket, func(o Object) bool { return slices.Contains(old, o) })
 		}
-		if latest, err := Latest(bucket, ""); !slices.Equal(bucket, written[:min(keep, len(written))]) || latest != written[0] {
+		if latest, err := Latest(bucket, nil, ""); !slices.Equal(bucket, written[:min(keep, len(written))]) || latest != written[0] {
 			t.Fatalf("the bucket has %v, and the latest is %v, %v", bucket, latest, err)
 		}
 	})
@@ -115,16 +116,38 @@ func TestCalendarKeepsTheLastBackupOfEachPeriod(t *testing.T) {
 	}
 }
 
-func TestRunningClusterAnswersEachRehearsalOnce(t *testing.T) {
-	for bucket, want := range map[string]bool{
-		"1 2": false, "1 2x": false, "1 2r": true, "1 2 2r": true, "1 2r 3": false, "1 2r 3 4r": false, "1 2r 3 4rr": true,
+// takeovers parses words such as "3r" as objects does.
+func takeovers(text string) (all []Takeover) {
+	for _, o := range objects(text) {
+		all = append(all, Takeover{o.Origin, o.Sequence})
+	}
+	return all
+}
+
+func TestOnlyATakeoverEndsProvisionalBackups(t *testing.T) {
+	for _, c := range []struct{ bucket, takeovers, confirmed, provisional string }{
+		{"1r 2r", "", "2r", ""},
+		{"1 2r 3r", "", "1", "3r"},
+		{"1 2rm", "", "1", "2rm"},
+		{"1 2r 3", "", "3", "2r"},
+		{"1r 2 3r", "", "2", "3r"},
+		{"1 2r 3r", "3r", "3r", ""},
+		{"1 2r", "3r", "2r", ""},
+		{"1 2r", "3rx", "1", "2r"},
+		{"1 2r 3", "4", "3", ""},        // the original dismisses a rehearsal
+		{"1 2r 3", "2r", "2r", "3"},     // the original has come back
+		{"1 2r 3rr", "2r", "2r", "3rr"}, // a rehearsal after a recovery
+		{"1 2r 3rr", "2r 3rr", "3rr", ""},
+		{"1 2r", "3rr", "1", "2r"}, // the successor has written no backup
 	} {
-		all := objects(bucket)
-		if got := isOvertaken(all, OriginOf("own", 0)); got != want {
-			t.Errorf("%q: got %v, want %v", bucket, got, want)
+		var want error
+		confirmed := objects(c.confirmed)[0]
+		if c.provisional != "" {
+			want = ProvisionalError{confirmed, objects(c.provisional)[0]}
+			confirmed = Object{}
 		}
-		if latest, err := Latest(all, "own"); !want && err == nil && latest.Incarnation != 0 {
-			t.Errorf("%q: the rehearsal is the latest backup", bucket)
+		if got, err := Latest(objects(c.bucket), takeovers(c.takeovers), ""); got != confirmed || !errors.Is(err, want) {
+			t.Errorf("%+v: got %v and %#v", c, got, err)
 		}
 	}
 }
@@ -132,21 +155,17 @@ func TestRunningClusterAnswersEachRehearsalOnce(t *testing.T) {
 func TestLatestDoesNotGuess(t *testing.T) {
 	for _, c := range []struct{ bucket, host, want, problem string }{
 		{"1 2 3m", "", "3m", ""},
-		{"1 2 3r 4r", "", "4r", ""},
-		{"1 2r 3 4rr", "", "4rr", ""},
 		{"1 2x", "own", "1", ""},
 		{"1 2v", "", "2v", ""},
 		{"", "", "", "no backup"},
 		{"1x", "own", "", "this host's cluster"},
 		{"1 2x", "", "", "several clusters"},
-		{"1 2r 3", "", "", "both"},
-		{"1r 2 3r", "", "", "both"},
 		{"1v 2m", "", "", "lacks volumes"},
 		{"1v 2p", "", "", "lacks volumes"},
 		{"1p 2", "", "", "lacks volumes"},
 		{"1 2p 3p", "", "3p", ""},
 	} {
-		switch got, err := Latest(objects(c.bucket), c.host); {
+		switch got, err := Latest(objects(c.bucket), nil, c.host); {
 		case c.problem == "" && (err != nil || got != objects(c.want)[0]):
 			t.Errorf("%+v: %v, %v", c, got, err)
 		case c.problem != "" && (err == nil || !strings.Contains(err.Error(), c.problem)):

@@ -31,7 +31,8 @@ type record struct {
 	Checks  int       `json:"checks,omitempty"`
 	Checked time.Time `json:"checked,omitzero"`
 
-	Damage damage `json:"damage,omitzero"`
+	Damage  damage  `json:"damage,omitzero"`
+	Contest contest `json:"contest,omitempty"`
 
 	Claims []control.BackupClaim `json:"claims,omitempty"` // those of Good that are not consistent
 	Copies inventory             `json:"-"`                // see Schedule.copiesKey
@@ -43,6 +44,8 @@ type damage struct {
 	Files []string  `json:"files,omitempty"` // some of those that were damaged then
 	// Backups are the sequence numbers of some of those that still lack data.
 	Backups []int64 `json:"backups,omitempty"`
+	// Kept are some of the objects, and files of earlier repositories, that are still damaged.
+	Kept []string `json:"kept,omitempty"`
 }
 
 // damageAlarm is how long damage raises an alarm after it has been repaired, because the storage may be failing.
@@ -128,7 +131,7 @@ func (r record) succeed(b settings.Backup, o Object, claims []backup.Claim) reco
 	good := r.Running
 	good.Name, good.Size = o.Name(), o.Size
 	good.Error, good.Hidden = r.Good.Error, r.Good.Hidden // until the next deletion
-	next := record{To: r.To, Origin: r.Origin, Good: good, Copies: r.Copies, Damage: r.Damage}
+	next := record{To: r.To, Origin: r.Origin, Good: good, Copies: r.Copies, Damage: r.Damage, Contest: r.Contest}
 
 	switch {
 	case o.Contents != StateOnly:
@@ -169,6 +172,9 @@ func (r record) status(b settings.Backup) *control.Backup {
 	}
 	if r.Good.Repository != "" {
 		st.Repository = st.To + "/" + r.Good.Repository
+	}
+	if r.Contest != "" {
+		st.Notes = append(st.Notes, r.Contest.note(st.To))
 	}
 	if r.Good.Whole != "" {
 		st.Notes = append(st.Notes, "each backup is a full copy until the credentials have s3:GetObject: "+r.Good.Whole)
@@ -212,6 +218,8 @@ func (r record) health(b settings.Backup, started, now time.Time) control.Backup
 	}
 	if d := r.Damage; len(d.Backups) > 0 {
 		h.Alarmf(control.BackupDamaged, "the storage has lost data of the volumes in the backups %06d", d.Backups)
+	} else if len(d.Kept) > 0 {
+		h.Alarmf(control.BackupDamaged, "the storage has damaged %s: put back an intact copy, or delete it", strings.Join(d.Kept, ", "))
 	} else if remaining(d.Found, damageAlarm, now) > 0 {
 		h.Alarmf(control.BackupDamaged, "damage was found in %s at %s; the data is uploaded again, but check the storage",
 			strings.Join(d.Files, ", "), d.Found.Local().Format(time.DateTime))

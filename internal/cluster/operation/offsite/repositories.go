@@ -1,14 +1,12 @@
 package offsite
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -21,7 +19,11 @@ import (
 
 // repository is what the servers know of one that their schedule writes. No other cluster or incarnation writes it.
 type repository struct {
-	backup.Location
+	Name     string `json:"name"`
+	password string // "" if it is not sealed for this server
+	// Sealed is the password, encrypted for the servers whose keys have the digest SealedFor.
+	Sealed    []byte `json:"sealed"`
+	SealedFor string `json:"sealedFor"`
 	// Readers is a digest of who may know the password. If that changes, the schedule begins a new repository.
 	Readers   string      `json:"readers"`
 	Condemned []restic.ID `json:"condemned,omitempty"` // see restic.Fence
@@ -42,6 +44,7 @@ type repositories struct {
 	store    *Store
 	all      []*repository // the last receives the backups
 	revision int64
+	keyErr   error // why this server can read no password
 
 	// These are set while the last repository is open.
 	current   *restic.Repository
@@ -69,18 +72,28 @@ func (s Schedule) repositoriesKey() string {
 
 // takeRepositories makes all earlier attempts fail at their next change.
 func (s Schedule) takeRepositories(ctx context.Context, store *Store) (*repositories, error) {
+	r, err := s.loadRepositories(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.store = store
+	return r, r.commit(ctx)
+}
+
+func (s Schedule) loadRepositories(ctx context.Context) (*repositories, error) {
 	response, err := s.Etcd.Get(ctx, s.repositoriesKey())
 	if err != nil {
 		return nil, err
 	}
-	r := &repositories{Schedule: s, store: store}
+	r := &repositories{Schedule: s}
 	if len(response.Kvs) > 0 {
 		r.revision = response.Kvs[0].ModRevision
 		if json.Unmarshal(response.Kvs[0].Value, &r.all) != nil { // a corrupt list must not stop the backups
 			r.all = nil
 		}
 	}
-	return r, r.commit(ctx)
+	r.keyErr = s.unseal(r.all) // it must not prevent a backup of the state
+	return r, nil
 }
 
 func (r *repositories) commit(ctx context.Context) error {
@@ -122,16 +135,23 @@ func (r *repositories) close() {
 // the backup has the volumes itself.
 func (r *repositories) increment(ctx context.Context, o Object, a attempt) (*backup.Increment, error) {
 	r.close()
-	if readers := digest(fmt.Sprint(r.Settings.Recipients, a.Retirements)); len(r.all) == 0 || r.last().Readers != readers {
+	if r.keyErr != nil {
+		return nil, r.keyErr
+	}
+	readers := digest(fmt.Sprint(r.Settings.Recipients, a.Retirements))
+	if len(r.all) == 0 || r.last().Readers != readers || !r.last().isReadable() {
 		name := r.ownPrefix() + strings.ToLower(rand.Text()[:8])
-		r.all = append(r.all, &repository{Location: backup.Location{Name: name, Password: restic.NewPassword()}, Readers: readers})
-		if err := r.commit(ctx); err != nil {
-			return nil, err
-		}
+		r.all = append(r.all, &repository{Name: name, password: restic.NewPassword(), Readers: readers})
+	}
+	if _, err := r.seal(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.commit(ctx); err != nil {
+		return nil, err
 	}
 
 	own := r.last()
-	opened := restic.Open(r.store.Repository(own.Name), own.Password)
+	opened := restic.Open(r.store.Repository(own.Name), own.password)
 	if err := opened.Init(ctx); errors.Is(err, fs.ErrPermission) && r.store.place.Dir == "" {
 		r.forbidden = err
 		return nil, nil
@@ -145,7 +165,7 @@ func (r *repositories) increment(ctx context.Context, o Object, a attempt) (*bac
 	own.Backups = append(own.Backups, keyOf(o))
 
 	return &backup.Increment{
-		Repository: opened, Location: own.Location, Earlier: earlier,
+		Repository: opened, Location: backup.Location{Name: own.Name, Password: own.password}, Earlier: earlier,
 		Snapshot: restic.Snapshot{Time: o.Created, Paths: []string{"/"}, Hostname: "proa", Tags: []string{o.Name()}},
 		Confirm:  func() error { return r.commit(ctx) },
 	}, nil
@@ -204,15 +224,11 @@ func (r *repositories) storePassword(ctx context.Context, own *repository) error
 		return err
 	}
 
-	var content bytes.Buffer
-	err = backup.Encrypt(&content, recipients, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, own.Password)
-		return err
-	})
+	content, err := own.encryptPassword(recipients)
 	if err != nil {
 		return err
 	}
-	return files.Put(ctx, name, content.Bytes())
+	return files.Put(ctx, name, content)
 }
 
 // empty deletes the files in a directory of a repository.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/backup/restic"
@@ -197,19 +198,78 @@ func (d *depot) largestPack() string {
 	return slices.MaxFunc(d.glob("restic_*/data/*/*"), func(a, b string) int { return size(a) - size(b) })
 }
 
-func rejectsClearText(d *depot) {
-	d.backUp()
-	_, err := d.store().Upload(d.Context(), Object{Origin: d.schedule.Origin, Contents: StateOnly}, clearText, writeEmptyBackup)
-	if err == nil || !strings.Contains(err.Error(), "would reveal the password") {
-		d.Errorf("got %v, want the upload to be rejected", err)
-	}
-	d.schedule.Settings.Recipients = clearText
-	_, err = d.schedule.step(d.Context())
+// latest returns the sequence number of the backup that a restore takes, or 0 if it asks.
+func (d *depot) latest() int64 {
+	takeovers, err := d.store().Takeovers(d.Context())
 	must(d.T, err)
-	d.want("1", "BackupFailed")
+	o, _ := Latest(d.list(), takeovers, "own")
+	return o.Sequence
+}
 
-	_, err = d.store().Upload(d.Context(), Object{Origin: OriginOf("other", 0), Contents: StateOnly}, clearText, writeEmptyBackup)
+func (d *depot) wantLatest(want int64, note string) {
+	d.Helper()
+	must(d.T, d.schedule.watch(d.Context()))
+	st, _ := d.schedule.Status(d.Context())
+	if notes := strings.Join(st.Notes, "\n"); d.latest() != want || !strings.Contains(notes, note) || (note == "") != (notes == "") {
+		d.Errorf("a restore takes backup %d, and the notes are %q; want %d and %q", d.latest(), notes, want, note)
+	}
+}
+
+// readBackAll makes a backup that reads everything back.
+func (d *depot) readBackAll() {
+	d.schedule.Settings.Interval = readBackCycle
+	d.now = d.now.Add(readBackCycle)
+	d.backUp()
+}
+
+// flip damages a file, or repairs that damage.
+func (d *depot) flip(name string) {
+	data, err := os.ReadFile(name)
 	must(d.T, err)
+	data[len(data)/2] ^= 1
+	must(d.T, os.WriteFile(name, data, 0o600))
+}
+
+// keptDamage is the story of a file of the first backup, after the schedule has moved on from that.
+func keptDamage(moveOn func(*depot), file func(*depot) string, isLost bool) func(*depot) {
+	return func(d *depot) {
+		d.schedule.Settings.Keep.Last = 100
+		d.backUp()
+		name := file(d)
+		moveOn(d)
+		d.backUp()
+		if isLost {
+			must(d.T, os.Rename(name, name+".away"))
+		} else {
+			d.flip(name)
+		}
+		d.content[1] = ""
+		d.readBackAll()
+		d.want("1 2 3", "BackupDamaged")
+
+		d.schedule.Settings.Interval = time.Hour // it is not the file's turn
+		d.backUp()
+		d.want("1 2 3 4", "BackupDamaged")
+		if isLost {
+			must(d.T, os.Rename(name+".away", name))
+		} else {
+			d.flip(name)
+		}
+		d.backUp()
+		d.want("1 2 3 4 5", "")
+	}
+}
+
+func (d *depot) reincarnate()        { d.schedule.Origin.Incarnation++ }
+func (d *depot) retire()             { d.retirements++ }
+func (d *depot) firstObject() string { return d.glob("proa_*")[0] }
+
+// otherServer returns a schedule that differs in its node and key.
+func (d *depot) otherServer() Schedule {
+	other := d.schedule
+	other.Node = "other"
+	other.Key = newKey(d.T)
+	return other
 }
 
 var repositoryStories = map[string]func(*depot){
@@ -341,10 +401,77 @@ var repositoryStories = map[string]func(*depot){
 			d.Error("the password is the same")
 		}
 	},
-	"no clear text joins encrypted volumes in a directory": rejectsClearText,
-	"no clear text joins encrypted volumes in a bucket": func(d *depot) {
-		d.useBucket()
-		rejectsClearText(d)
+	"a corrupt object is reported":                     keptDamage(func(*depot) {}, (*depot).firstObject, false),
+	"so is one from before a restore":                  keptDamage((*depot).reincarnate, (*depot).firstObject, false),
+	"a corrupt pack from before a restore is reported": keptDamage((*depot).reincarnate, (*depot).largestPack, false),
+	"so is a lost one":                                 keptDamage((*depot).reincarnate, (*depot).largestPack, true),
+	"a corrupt pack with retired keys is reported":     keptDamage((*depot).retire, (*depot).largestPack, false),
+	"the samples of a cycle find any corrupt object": func(d *depot) {
+		d.schedule.Settings.Keep.Last = 100
+		d.schedule.Settings.Interval = readBackCycle / 4
+		d.backUp()
+		d.flip(d.firstObject())
+		d.content[1] = ""
+		for range 4 {
+			d.now = d.now.Add(readBackCycle / 4)
+			d.backUp()
+		}
+		d.want("1 2 3 4 5", "BackupDamaged")
+	},
+	"the state has no password": func(d *depot) {
+		d.backUp()
+		all, err := d.schedule.Etcd.Get(d.Context(), "", clientv3.WithPrefix())
+		must(d.T, err)
+		for _, kv := range all.Kvs {
+			if strings.Contains(string(kv.Value), d.password()) {
+				d.Errorf("%s has the password", kv.Key)
+			}
+		}
+
+		copied, err := d.otherServer().loadRepositories(d.Context())
+		if must(d.T, err); copied.last().isReadable() {
+			d.Error("a server that has only a copy of the state can read the password")
+		}
+	},
+	"the next leader continues the repository": func(d *depot) {
+		d.backUp()
+		next := d.otherServer()
+		must(d.T, next.publish(d.Context(), d.retirements))
+		must(d.T, d.schedule.sharePasswords(d.Context()))
+		d.schedule = next
+		d.backUp()
+		d.want("1 2", "")
+		d.wantCount("restic_*", 1)
+	},
+	"a server that has left gets no password once the keys are retired": func(d *depot) {
+		left := d.otherServer()
+		must(d.T, left.publish(d.Context(), d.retirements))
+		d.retire()
+		d.backUp()
+		seen, err := left.loadRepositories(d.Context())
+		if must(d.T, err); seen.last().isReadable() {
+			d.Error("it can read the password")
+		}
+	},
+	"a leader without the password begins another repository": func(d *depot) {
+		d.backUp()
+		old := d.glob("restic_*")[0]
+		d.schedule = d.otherServer()
+		d.backUp()
+		d.want("1 2", "")
+		d.backUp()
+		d.want("2 3", "BackupNotPruned")
+		must(d.T, os.RemoveAll(old))
+		d.backUp()
+		d.want("3 4", "")
+	},
+	"clear text gets another repository than encrypted volumes": func(d *depot) {
+		d.backUp()
+		d.schedule.Settings.Recipients = clearText
+		d.backUp()
+		if text, err := os.ReadFile(d.glob("restic_*/password")[0]); err != nil || strings.Contains(string(text), d.password()) {
+			d.Errorf("got %v, want another password", err)
+		}
 	},
 	"clear text joins volumes in clear text": func(d *depot) {
 		d.schedule.Settings.Recipients = clearText
@@ -420,16 +547,39 @@ var repositoryStories = map[string]func(*depot){
 			d.Errorf("the rehearsal has deleted %v", lost)
 		}
 
+		d.wantLatest(0, "its backups are provisional")
+
 		d.schedule = original
 		d.backUp()
-		must(d.T, os.Remove(filepath.Join(d.dir, d.list()[0].Name())))
-		d.now = d.now.Add(-time.Hour / 2)
-		must(d.T, d.schedule.watch(d.Context()))
-		_, err := d.schedule.step(d.Context())
-		must(d.T, err)
-		if latest, err := Latest(d.list(), "own"); err == nil || d.list()[0].Incarnation != 0 {
-			d.Errorf("got %v, want the original to have written last, and the user to choose", latest)
-		}
+		d.wantLatest(0, "another cluster")
+		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
+		d.wantLatest(4, "")
+	},
+	"a recovery on a new host is the latest once it has taken over": func(d *depot) {
+		d.useBucket()
+		d.backUp()
+		d.reincarnate()
+		d.backUp()
+		d.wantLatest(0, "--take-over")
+		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
+		d.wantLatest(2, "")
+	},
+	"a restore in place takes over, but not in place of a rehearsal": func(d *depot) {
+		d.backUp()
+		d.reincarnate()
+		d.schedule.Predecessors = []int64{0}
+		d.backUp()
+		d.backUp()
+		d.wantLatest(3, "")
+		d.wantCount("takeover_*", 1)
+
+		d.reincarnate()
+		d.schedule.Predecessors = nil
+		d.backUp()
+		d.reincarnate()
+		d.schedule.Predecessors = []int64{2}
+		d.backUp()
+		d.wantLatest(0, "its backups are provisional")
 	},
 	"a backup that someone has moved away keeps its volumes until it expires": func(d *depot) {
 		d.backUp()

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/proa-project/proa/internal/cluster/state/backup"
@@ -28,8 +29,8 @@ const (
 	statusTimeout = 2 * time.Second
 	// pollInterval is how soon the schedule notices retired keys.
 	pollInterval = 5 * time.Second
-	// watchInterval is how soon it notices the backups of a rehearsal.
-	watchInterval = 2 * time.Minute
+	// watchInterval is how soon it notices a new server, a takeover, or the backups of a rehearsal.
+	watchInterval = time.Minute
 	// stopTimeout allows for discarding an upload and removing a lock.
 	stopTimeout = 7 * time.Second
 	// maxError limits an error in the record, in bytes.
@@ -48,6 +49,10 @@ type Schedule struct {
 	Etcd     clientv3.KV
 	Open     func() (*Store, error)
 	Local    Local
+	// Key returns this server's key; see ServerKey.
+	Key func() (*age.HybridIdentity, error)
+	// Predecessors are the incarnations that this one has replaced on this host.
+	Predecessors []int64
 	// Ready is false while the server is starting, and while the servers change their settings.
 	Ready func() bool
 	// Write writes a backup, and returns its records of the volumes. For AllVolumes, it returns ErrIncomplete if one is
@@ -86,13 +91,13 @@ func (s Schedule) repeat(ctx context.Context) {
 		}
 		if delay > 0 && remaining(watched, watchInterval, s.Now()) == 0 {
 			watched = s.Now()
-			_ = s.watch(ctx) // the next backup reports a storage that fails
+			_ = errors.Join(s.sharePasswords(ctx), s.watch(ctx)) // the next backup reports what fails
 		}
 		return min(delay, pollInterval)
 	})
 }
 
-// watch makes a backup due if one of a rehearsal would otherwise count as the latest.
+// watch records whether a restore would take the last backup.
 func (s Schedule) watch(ctx context.Context) error {
 	if len(s.Settings.Recipients) == 0 {
 		return nil
@@ -104,16 +109,16 @@ func (s Schedule) watch(ctx context.Context) error {
 	defer store.Close()
 	listCtx, cancel := context.WithTimeout(ctx, firstRetry)
 	defer cancel()
-	all, err := store.List(listCtx)
-	if err != nil || !isOvertaken(all, s.Origin) {
+	contest, err := s.contest(listCtx, store)
+	if err != nil {
 		return err
 	}
 
 	r, err := s.loadAll(ctx)
-	if err != nil {
+	if err != nil || r.Contest == contest {
 		return err
 	}
-	r.Good.Options = ""
+	r.Contest = contest
 	return s.save(ctx, r)
 }
 
@@ -209,7 +214,7 @@ func (s Schedule) Status(ctx context.Context) (*control.Backup, control.BackupHe
 	defer cancel()
 	r, err := s.load(ctx, clientv3.WithSerializable())
 	st, health := r.status(s.Settings), r.health(s.Settings, s.Started, s.Now())
-	st.RetiredKeys = st.Last != "" && r.Good.Retirements != s.Retirements()
+	st.RetiredKeys = r.Good.Retirements != s.Retirements() // also if the record is new, or unknown
 	if err != nil {
 		health.Alarms = nil
 		health.Alarmf(control.BackupOverdue, "the last backup is unknown: %v", err)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -49,10 +50,16 @@ func newSite(t *testing.T, kv clientv3.KV) *site {
 		},
 		Local:  Local{Dir: t.TempDir(), Reserve: func() backup.Reserve { return backup.Reserve{} }},
 		Origin: OriginOf("own", 0), Node: "node", Etcd: kv, Write: s.write, Now: func() time.Time { return s.now }, Started: noon,
+		Key:         newKey(t),
 		Retirements: func() int { return s.retirements },
 		Open:        func() (*Store, error) { return s.bucket.open(t, "https://s3.test", "bucket"), nil }, Log: slog.New(slog.DiscardHandler),
 	}
 	return s
+}
+
+func newKey(t *testing.T) func() (*age.HybridIdentity, error) {
+	key, path := new(ServerKey), t.TempDir()+"/key"
+	return func() (*age.HybridIdentity, error) { return key.Load(path) }
 }
 
 func (s *site) write(
@@ -184,6 +191,20 @@ func TestSchedule(t *testing.T) {
 				s.Error("the status reports retired keys in a backup with the new ones")
 			}
 			s.pass(time.Minute, "3:volumes", "")
+		},
+		"retired keys count as backed up while the record is new or unreadable": func(s *site) {
+			s.retirements++
+			s.pass(time.Minute, "2:volumes", "")
+			restored := s.schedule
+			restored.Origin.Incarnation++
+			if status, _ := restored.Status(s.Context()); !status.RetiredKeys {
+				s.Error("the status reports new keys before the first backup")
+			}
+			unreadable, cancel := context.WithCancel(s.Context())
+			cancel()
+			if status, _ := s.schedule.Status(unreadable); !status.RetiredKeys {
+				s.Error("the status reports new keys without the record")
+			}
 		},
 		"the last good copy outlives a mistake in --backup-to": func(s *site) {
 			s.states["a"] = backup.Changed

@@ -20,11 +20,11 @@ var errLostEncryption = errors.New("the backups were encrypted before the cluste
 // Upload stores the backup that write produces, encrypted for the recipients, and returns o with its remaining fields
 // set. It checks the backup on the way, and creates no object unless that is complete.
 func (s *Store) Upload(ctx context.Context, o Object, recipients []string, write func(io.Writer) error) (Object, error) {
-	return s.upload(ctx, o, recipients, func(w io.Writer, _ Object) error { return write(w) })
+	return s.upload(ctx, o, recipients, io.Discard, func(w io.Writer, _ Object) error { return write(w) })
 }
 
-// upload is Upload, but passes the object with its name to write.
-func (s *Store) upload(ctx context.Context, o Object, recipients []string, write func(io.Writer, Object) error) (Object, error) {
+// upload is Upload, but passes the object with its name to write, and copies what it stores to tee.
+func (s *Store) upload(ctx context.Context, o Object, recipients []string, tee io.Writer, write func(io.Writer, Object) error) (Object, error) {
 	if len(recipients) == 0 {
 		return o, NoRecipientsError{Flag: "--recipients"}
 	}
@@ -36,13 +36,8 @@ func (s *Store) upload(ctx context.Context, o Object, recipients []string, write
 	if err != nil {
 		return o, err
 	}
-	if len(keys) == 0 {
-		if lostEncryption(before, o.Origin) {
-			return o, errLostEncryption
-		}
-		if err := s.checkClearText(ctx, o.Cluster); err != nil {
-			return o, err
-		}
+	if len(keys) == 0 && lostEncryption(before, o.Origin) {
+		return o, errLostEncryption
 	}
 	o.Sequence, o.Encrypted = nextSequence(before, o.Cluster), len(keys) > 0
 	if !o.Scheduled {
@@ -53,7 +48,7 @@ func (s *Store) upload(ctx context.Context, o Object, recipients []string, write
 	written := make(chan error, 1)
 	named := o
 	go func() {
-		err := backup.WriteChecked(pipe, func(w io.Writer) error { return write(w, named) }, keys...)
+		err := backup.WriteChecked(io.MultiWriter(pipe, tee), func(w io.Writer) error { return write(w, named) }, keys...)
 		written <- err // before the upload fails, to tell cause from effect
 		if err != nil {
 			pipe.CloseWithError(errAbandoned)
@@ -71,24 +66,6 @@ func (s *Store) upload(ctx context.Context, o Object, recipients []string, write
 		return o, err
 	}
 	return o, s.confirm(ctx, o)
-}
-
-// checkClearText returns an error if the store has encrypted volumes of the cluster. Every copy of the state has their
-// password, also after a restore, and in etcd's history once the repository is no longer used.
-func (s *Store) checkClearText(ctx context.Context, cluster string) error {
-	all, err := s.names(ctx, ".", repositoryPrefix(cluster))
-	if err != nil {
-		return err
-	}
-	for _, name := range all {
-		if found, err := s.names(ctx, name, passwordName+ageSuffix); err != nil {
-			return err
-		} else if len(found) > 0 {
-			return fmt.Errorf("a backup in clear text would reveal the password of the encrypted volumes in %s: "+
-				"encrypt it, use another bucket or directory, or delete those volumes and their backups", s.URL(name))
-		}
-	}
-	return nil
 }
 
 // confirm returns an error unless a restore would find the whole object. It needs no permission to read objects.

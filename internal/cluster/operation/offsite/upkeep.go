@@ -31,8 +31,7 @@ func (r *repositories) readBack(ctx context.Context) error {
 	if r.current == nil {
 		return nil
 	}
-	share := float64(r.Settings.Interval) / float64(readBackCycle)
-	sample := r.current.Sample(r.last().Sampled, int64(share*float64(r.current.Stored())))
+	sample := r.current.Sample(r.last().Sampled, int64(r.readBackShare()*float64(r.current.Stored())))
 	if len(sample) == 0 {
 		return nil
 	}
@@ -76,19 +75,19 @@ func (r *repositories) adoptMoved(ctx context.Context, expired func([]restic.Sna
 		return err
 	}
 	for _, kv := range response.Kvs {
-		var others []repository
-		if json.Unmarshal(kv.Value, &others) != nil {
+		var others []*repository
+		if json.Unmarshal(kv.Value, &others) != nil || r.unseal(others) != nil {
 			continue
 		}
 		for _, other := range others {
 			isKnown := slices.ContainsFunc(r.all, func(own *repository) bool { return own.Name == other.Name })
-			if isKnown || !strings.HasPrefix(other.Name, r.ownPrefix()) {
+			if isKnown || !other.isReadable() || !strings.HasPrefix(other.Name, r.ownPrefix()) {
 				continue
 			}
-			all, err := restic.Open(r.store.Repository(other.Name), other.Password).Snapshots(ctx)
+			all, err := restic.Open(r.store.Repository(other.Name), other.password).Snapshots(ctx)
 			if err == nil && len(all) > 0 && len(expired(slices.Clone(all))) == len(all) {
 				other.Readers = "" // it receives no backups
-				r.all = slices.Insert(r.all, 0, &other)
+				r.all = slices.Insert(r.all, 0, other)
 			}
 		}
 	}
@@ -138,11 +137,14 @@ func expiredSnapshots(snapshots []restic.Snapshot, visible []Object, expired pol
 func (r *repositories) pruneOne(
 	ctx context.Context, of *repository, listed []string, expired func([]restic.Snapshot) []restic.Snapshot,
 ) (incomplete []restic.Snapshot, err error) {
+	if !of.isReadable() {
+		return nil, r.forgetUnreadable(ctx, of, listed)
+	}
 	isOpen := of == r.last() && r.current != nil
 	opened := r.current
 	var isObsolete bool
 	if !isOpen {
-		opened = restic.Open(r.store.Repository(of.Name), of.Password)
+		opened = restic.Open(r.store.Repository(of.Name), of.password)
 		all, err := opened.Snapshots(ctx)
 		old := expired(slices.Clone(all))
 		isObsolete = len(old) == len(all) && of != r.last()
@@ -174,6 +176,21 @@ func (r *repositories) pruneOne(
 		err = r.removeRest(ctx, of)
 	}
 	return incomplete, err
+}
+
+// forgetUnreadable waits for users to delete a repository whose password this server lacks, once its backups have expired.
+func (r *repositories) forgetUnreadable(ctx context.Context, of *repository, listed []string) error {
+	if len(listed) > 0 || r.keyErr != nil {
+		return r.keyErr
+	}
+	packs, _, err := restic.Inventory(ctx, r.store.Repository(of.Name))
+	if err != nil {
+		return err
+	}
+	if len(packs) > 0 {
+		return errors.New("its backups are gone, but this server lacks its password: delete it")
+	}
+	return r.removeRest(ctx, of)
 }
 
 // removeRest deletes a repository that has no data left, and forgets it.

@@ -25,7 +25,7 @@ type Backup struct {
 	Volumes   bool      `json:"volumes,omitempty"`
 	Encrypted bool      `json:"encrypted,omitempty"`
 	Partial   bool      `json:"partial,omitempty"` // it has some volumes, but not all
-	// RetiredKeys means that the cluster has retired the keys in it, which its restore would bring back.
+	// RetiredKeys means that no backup is known to have the current keys, so a restore may bring retired ones back.
 	RetiredKeys bool `json:"retiredKeys,omitempty"`
 	// Repository is the URL or path of the restic repository that has its volumes.
 	Repository string `json:"repository,omitempty"`

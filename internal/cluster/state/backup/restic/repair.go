@@ -75,3 +75,20 @@ func (r *Repository) isIntact(ctx context.Context, id ID) (bool, error) {
 	}
 	return false, nil
 }
+
+// Inventory returns the sizes of a repository's packs by their paths, which end in their SHA-256, and its sorted snapshots.
+// It needs no password.
+func Inventory(ctx context.Context, files Files) (packs map[string]int64, snapshots []ID, _ error) {
+	r := Repository{files: files}
+	sizes, err := r.list(ctx, packsDir)
+	if err != nil {
+		return nil, nil, err
+	}
+	packs = map[string]int64{}
+	for id, size := range sizes {
+		packs[nameOf(packsDir, id)] = size
+	}
+
+	sizes, err = r.list(ctx, snapshotsDir)
+	return packs, slices.SortedFunc(maps.Keys(sizes), compareIDs), err
+}
