@@ -60,6 +60,10 @@ func (c *capture) close() {
 // maxPassesAhead limits the passes before the hooks, each of which copies what has changed during the previous one.
 const maxPassesAhead = 3
 
+// A pass that has read less than longRead bytes has spent its time on unchanged files, so another would be no shorter.
+// A file counts as at least leastRead.
+const longRead, leastRead = 64 << 20, 16 << 10
+
 // take fills the mirrors. It copies as much as it can while the pods run, and freezes them only to copy the rest.
 func (c *capture) take(ctx context.Context) error {
 	if err := c.createMirrors(ctx); err != nil {
@@ -72,7 +76,7 @@ func (c *capture) take(ctx context.Context) error {
 		if err := c.update(ahead); err != nil {
 			return err
 		}
-		if time.Since(began) < time.Second || !ahead.differed.Load() {
+		if time.Since(began) < time.Second || ahead.read.Load() < longRead {
 			break
 		}
 	}

@@ -26,6 +26,7 @@ import (
 
 // scriptedPods is one pod with all volumes. It writes at the moments that a test chooses.
 type scriptedPods struct {
+	preHook                 func()
 	beforePause, afterPause func()
 	overdue, hookErr        error
 	keepFree                int64
@@ -45,7 +46,7 @@ func (p *scriptedPods) step(name string, do func()) {
 }
 
 func (p *scriptedPods) Prepare(context.Context, []string, bool) (func() error, error) {
-	p.step("pre", nil)
+	p.step("pre", p.preHook)
 	return func() error { p.step("post", nil); return p.hookErr }, nil
 }
 
@@ -171,7 +172,7 @@ func testPause(t *testing.T, saveVolumes func(*testing.T, layout.Layout, Pods) (
 		write(t, in("b/busy"), "1")
 
 		var want map[string]string
-		pods := &scriptedPods{beforePause: func() {
+		pods := &scriptedPods{preHook: func() { write(t, in("b/busy"), "2") }, beforePause: func() {
 			for _, page := range pages {
 				page[1]++
 			}

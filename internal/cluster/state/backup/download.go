@@ -204,22 +204,30 @@ func (r *itemReader) nextHeader() (header *tar.Header) {
 	return header
 }
 
-func (r *itemReader) Read(p []byte) (int, error) {
-	if len(r.data) == 0 && r.zeros == 0 {
-		if !r.peek() {
-			return 0, cmp.Or(r.failure, io.EOF)
-		}
-		switch next := r.items[0]; {
-		case next.header != nil:
-			return 0, io.EOF
-		case next.isHole():
-			r.zeros = next.size
-		default:
-			r.data = r.chunks[next.id]
-		}
-		r.items = r.items[1:]
+// fill takes the next chunk, if the current one is used up.
+func (r *itemReader) fill() error {
+	if len(r.data) > 0 || r.zeros > 0 {
+		return nil
 	}
+	if !r.peek() {
+		return cmp.Or(r.failure, io.EOF)
+	}
+	switch next := r.items[0]; {
+	case next.header != nil:
+		return io.EOF
+	case next.isHole():
+		r.zeros = next.size
+	default:
+		r.data = r.chunks[next.id]
+	}
+	r.items = r.items[1:]
+	return nil
+}
 
+func (r *itemReader) Read(p []byte) (int, error) {
+	if err := r.fill(); err != nil {
+		return 0, err
+	}
 	if r.zeros > 0 {
 		n := min(int64(len(p)), r.zeros)
 		clear(p[:n])
@@ -229,4 +237,30 @@ func (r *itemReader) Read(p []byte) (int, error) {
 	n := copy(p, r.data)
 	r.data = r.data[n:]
 	return n, nil
+}
+
+// WriteTo passes each chunk on without a copy.
+func (r *itemReader) WriteTo(w io.Writer) (written int64, _ error) {
+	for {
+		switch err := r.fill(); {
+		case errors.Is(err, io.EOF):
+			return written, nil
+		case err != nil:
+			return written, err
+		case r.zeros > 0:
+			size := r.zeros
+			r.zeros = 0
+			if err := copyContent(w, io.LimitReader(zeros{}, size)); err != nil {
+				return written, err
+			}
+			written += size
+		default:
+			n, err := w.Write(r.data)
+			r.data = r.data[n:]
+			written += int64(n)
+			if err != nil {
+				return written, err
+			}
+		}
+	}
 }

@@ -12,7 +12,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -139,19 +138,26 @@ func (inc *Increment) receiver(node string, info Info) (*receiver, error) {
 
 // takes reports whether an entry belongs to the volumes.
 func (r *receiver) takes(header *tar.Header) bool {
-	return r != nil && (isChunks(header) || isWithin(path.Clean(header.Name), volumesName))
+	return r != nil && (isChunks(header) || header.Name == siblingsName || isWithin(path.Clean(header.Name), volumesName))
 }
 
 func (r *receiver) add(header *tar.Header, content io.Reader) error {
 	if isChunks(header) {
 		return r.addChunks(content)
 	}
-	name := path.Clean(header.Name)
+	if header.Name == siblingsName {
+		return r.addSiblings(header.Size, content)
+	}
 	n, err := r.nodeOf(header, content)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case name == volumesName && n.Type == restic.Dir:
+	}
+	return r.place(path.Clean(header.Name), n)
+}
+
+// place adds a file to the snapshot, given its clean name in the archive.
+func (r *receiver) place(name string, n restic.Node) error {
+	if name == volumesName && n.Type == restic.Dir {
 		r.storage = n
 		return nil
 	}
@@ -271,14 +277,28 @@ var nodeTypes = map[byte]string{
 // maxChunkList limits the list of a file's chunks, in bytes. It allows for 3 TiB of data.
 const maxChunkList = 1 << 30
 
-// nodeOf leaves out the access time, with which every read would change a tree.
-func (r *receiver) nodeOf(header *tar.Header, content io.Reader) (n restic.Node, err error) {
-	n = restic.Node{
+// nodeOfHeader leaves out the access time, with which every read would change a tree.
+func nodeOfHeader(header *tar.Header) restic.Node {
+	return restic.Node{
 		Name: path.Base(header.Name), Type: nodeTypes[header.Typeflag], Mode: header.FileInfo().Mode(),
 		ModTime: header.ModTime, AccessTime: header.ModTime, UID: uint32(header.Uid), GID: uint32(header.Gid),
 		LinkTarget: header.Linkname, Device: unix.Mkdev(uint32(header.Devmajor), uint32(header.Devminor)),
 		Sparse: hasRemark(header.PAXRecords, sparseFile),
 	}
+}
+
+func setStat(n *restic.Node, r revision, links int64) {
+	n.Size = r.size
+	n.Links = uint64(links)
+	n.DeviceID = uint64(r.dev)
+	n.Inode = uint64(r.ino)
+	if r.ctime != 0 {
+		n.ChangeTime = time.Unix(0, r.ctime)
+	}
+}
+
+func (r *receiver) nodeOf(header *tar.Header, content io.Reader) (n restic.Node, err error) {
+	n = nodeOfHeader(header)
 	if n.Type == "" || header.Size > maxChunkList {
 		return n, fmt.Errorf("%w: file of unknown type %q, or with too many chunks", ErrCorrupt, header.Typeflag)
 	}
@@ -288,28 +308,26 @@ func (r *receiver) nodeOf(header *tar.Header, content io.Reader) (n restic.Node,
 	}
 
 	if stat := header.PAXRecords[statRecord]; stat != "" {
-		var inode, ctime int64
-		if _, err := fmt.Fscanf(strings.NewReader(stat), statFormat, &n.Size, &n.Links, &n.DeviceID, &inode, &ctime); err != nil {
+		var m metadata
+		if _, err := fmt.Sscanf(stat, statFormat, &m.size, &m.links, &m.dev, &m.ino, &m.ctime); err != nil {
 			return n, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		n.Inode = uint64(inode)
-		if ctime != 0 {
-			n.ChangeTime = time.Unix(0, ctime)
-		}
+		setStat(&n, m.revision, m.links)
 	}
-	if n.Type == restic.File {
-		n.Content, err = r.contentOf(content, n.Size)
+	if n.Type != restic.File {
+		return n, nil
+	}
+
+	chunks, err := io.ReadAll(content)
+	if err == nil {
+		n.Content, err = r.contentOf(chunks, n.Size)
 	}
 	return n, err
 }
 
 var errUnknownChunk = fmt.Errorf("%w: it has a chunk that was not sent, or another size than its chunks", ErrCorrupt)
 
-func (r *receiver) contentOf(list io.Reader, size int64) (ids []restic.ID, _ error) {
-	encoded, err := io.ReadAll(list)
-	if err != nil {
-		return nil, err
-	}
+func (r *receiver) contentOf(encoded []byte, size int64) (ids []restic.ID, _ error) {
 	chunks, err := decodeChunks(encoded)
 	if err != nil || size > maxFileSize {
 		return nil, errUnknownChunk

@@ -434,10 +434,24 @@ func TestNodeCannotForgeItsPartOfASnapshot(t *testing.T) {
 			return a.addChunked(name, m, details{}, chunks, false)
 		}
 	}
+	among := func(dir, name string, size int64, c chunk) func(*archive) error {
+		return func(a *archive) (err error) {
+			m := &mirror{sender: a.sender}
+			m.spool, err = newSpool(t.TempDir(), Reserve{})
+			check(t, err)
+			defer m.spool.file.Close()
+			f := listed{name: name, metadata: metadata{mode: 0o100600, revision: revision{size: size}}}
+			f.chunks, err = m.spool.add(encodeChunks([]chunk{c}))
+			check(t, errors.Join(err, m.spool.flush()))
+			return a.addPage(m, []listed{f}, dir)
+		}
+	}
 	own, foreign := chunk{size: 3, id: restic.Hash([]byte("far"))}, chunk{size: 5, id: restic.Hash([]byte("small"))}
 
 	for name, add := range map[string]func(*archive) error{
-		"":                     file("storage/file", 3, own),
+		"": func(a *archive) error {
+			return errors.Join(file("storage/file", 3, own)(a), among("storage", "g", 3, own)(a))
+		},
 		"another node's chunk": file("storage/file", 5, foreign),
 		"a wrong size":         file("storage/file", 4, own),
 		"a missing directory":  file("storage/pv/file", 3, own),
@@ -448,6 +462,10 @@ func TestNodeCannotForgeItsPartOfASnapshot(t *testing.T) {
 		"a chunk without data": func(a *archive) error {
 			return errors.Join(a.sender.send(foreign.id, []byte("guess")), file("storage/f", 5, foreign)(a))
 		},
+		"siblings with another node's chunk": among("storage", "file", 5, foreign),
+		"siblings outside the volumes":       among("pki", "ca.key", 3, own),
+		"a sibling with dots":                among("storage", "../n/file", 3, own),
+		"siblings that are cut short":        func(a *archive) error { return a.bytes(siblingsName, appendString(appendString(nil, "storage"), "f")) },
 		"a hard link elsewhere": func(a *archive) error {
 			return a.tar.WriteHeader(&tar.Header{Name: "storage/f", Typeflag: tar.TypeLink})
 		},

@@ -159,6 +159,7 @@ func (m *mirror) updateFile(p *pass, f *listed, file *beneath.Handle) error {
 		return err
 	}
 	p.differed.Store(true)
+	p.read.Add(max(f.size, leastRead))
 	if !p.last.IsZero() && after.changedSince(p.last) {
 		p.changed.Store(true)
 	}
@@ -260,13 +261,29 @@ func (a *archive) addListed(m *mirror, f listed, name string) error {
 		if err := cmp.Or(err, a.ctx.Err()); err != nil {
 			return err
 		}
-		for _, child := range children {
-			if err := a.addListed(m, child, name+"/"+child.name); err != nil {
-				return err
-			}
+		if err := a.addPage(m, children, name); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (a *archive) addPage(m *mirror, children []listed, dir string) error {
+	ordinary := siblings{dir: dir}
+	for _, child := range children {
+		if taken, err := ordinary.add(m, child); err != nil {
+			return fmt.Errorf("%q: %w", dir+"/"+child.name, err)
+		} else if taken {
+			continue
+		}
+		if err := ordinary.flush(a); err != nil {
+			return err
+		}
+		if err := a.addListed(m, child, dir+"/"+child.name); err != nil {
+			return err
+		}
+	}
+	return ordinary.flush(a)
 }
 
 // addCopy archives one file, apart from the contents of a directory.

@@ -22,9 +22,10 @@ type pass struct {
 	sends   bool
 	helpers *semaphore.Weighted
 
-	differed atomic.Bool // a file may have changed since the previous pass
-	changed  atomic.Bool // a file has changed since last
-	linked   sync.Map    // the listed copies of large files with several hard links, by linkKey
+	differed atomic.Bool  // a file may have changed since the previous pass
+	read     atomic.Int64 // bytes of the files that it has compared or copied
+	changed  atomic.Bool  // a file has changed since last
+	linked   sync.Map     // the listed copies of large files with several hard links, by linkKey
 }
 
 type linkKey struct {

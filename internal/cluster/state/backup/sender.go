@@ -22,7 +22,7 @@ import (
 //
 // Entries named chunksName have the chunks that the repository lacks, each as its ID, its size and its data. The content
 // of a regular file is the list of its chunks, which earlier entries have provided. Each name of a file with hard links
-// has a whole entry.
+// has a whole entry. Most files share an entry with their neighbours; see siblings.go.
 
 const (
 	chunksName = "chunks"
@@ -96,6 +96,22 @@ func (r revision) lasting() revision {
 	return r
 }
 
+// sentRevision is the revision as statRecord has it. current is as in listed.
+func (r revision) sentRevision(current bool) revision {
+	if !current {
+		r.ctime = 0
+	}
+	return r.lasting()
+}
+
+// encodeSent encodes chunks for another process. It clears their quick hashes.
+func encodeSent(chunks []chunk) []byte {
+	for i := range chunks {
+		chunks[i].hash = 0
+	}
+	return encodeChunks(chunks)
+}
+
 // addChunked archives a file of any type, whose chunks have been sent. current is as in listed.
 func (a *archive) addChunked(name string, m metadata, d details, chunks []chunk, current bool) error {
 	if a.sender.flush(); a.sender.err != nil {
@@ -104,16 +120,10 @@ func (a *archive) addChunked(name string, m metadata, d details, chunks []chunk,
 
 	header := headerOf(name, m, d)
 	if m.kind() == unix.S_IFREG || m.hasLinks() {
-		r := m.lasting()
-		if !current {
-			r.ctime = 0
-		}
+		r := m.sentRevision(current)
 		header.PAXRecords[statRecord] = fmt.Sprintf(statFormat, header.Size, m.links, r.dev, r.ino, r.ctime)
 	}
-	for i := range chunks {
-		chunks[i].hash = 0
-	}
-	list := encodeChunks(chunks)
+	list := encodeSent(chunks)
 	header.Size = int64(len(list))
 	header.AccessTime = time.Time{}
 

@@ -76,7 +76,10 @@ func (k *key) seal(dst, plain []byte) []byte {
 }
 
 // open returns the plaintext in a new slice.
-func (k *key) open(sealed []byte) ([]byte, error) {
+func (k *key) open(sealed []byte) ([]byte, error) { return k.openTo(nil, sealed) }
+
+// openTo appends the plaintext to dst. The two must not overlap.
+func (k *key) openTo(dst, sealed []byte) ([]byte, error) {
 	if len(sealed) < overhead {
 		return nil, ErrDamaged
 	}
@@ -84,9 +87,9 @@ func (k *key) open(sealed []byte) ([]byte, error) {
 	if !poly1305.Verify(tag, body, k.macKey(nonce)) {
 		return nil, ErrDamaged
 	}
-	plain := make([]byte, len(body))
-	k.stream(nonce).XORKeyStream(plain, body)
-	return plain, nil
+	all := slices.Grow(dst, len(body))[:len(dst)+len(body)]
+	k.stream(nonce).XORKeyStream(all[len(dst):], body)
+	return all, nil
 }
 
 func split(sealed []byte) (nonce, body []byte, tag *[poly1305.TagSize]byte) {

@@ -118,7 +118,7 @@ func (u usage) walk(ctx context.Context, tree ID) (found extent, err error) {
 	}
 
 	found = allBlobs
-	err = u.ReadTree(ctx, tree, func(n Node) error {
+	err = readEntries(ctx, u.Repository, tree, func(n *references) error {
 		for _, id := range n.Content {
 			if _, exists := u.blobs[dataBlob][id]; !exists {
 				found = min(found, allTrees)

@@ -32,24 +32,33 @@ func (r *Repository) locate(k kind, id ID) (placed, error) {
 
 // decrypt returns a blob as it was before its encryption, given a part of its pack that begins at offset.
 func (r *Repository) decrypt(b placed, part []byte, offset int64) ([]byte, error) {
+	return r.decryptTo(nil, b, part, offset)
+}
+
+func (r *Repository) decryptTo(dst []byte, b placed, part []byte, offset int64) ([]byte, error) {
 	if b.end()-offset > int64(len(part)) {
 		return nil, r.suspect(b)
 	}
-	encoded, err := r.key.open(part[int64(b.Offset)-offset : b.end()-offset])
+	encoded, err := r.key.openTo(dst, part[int64(b.Offset)-offset:b.end()-offset])
 	if err != nil {
 		return nil, r.suspect(b)
 	}
 	return encoded, nil
 }
 
+// decodeMargin is the spare capacity, in bytes, with which the decompressor takes its fast path.
+const decodeMargin = 64
+
 // decode is like decrypt, but returns the verified plaintext.
-func (r *Repository) decode(b placed, part []byte, offset int64) ([]byte, error) {
-	plain, err := r.decrypt(b, part, offset)
-	if err != nil {
-		return nil, err
-	}
-	if b.Plain != 0 {
-		plain, err = r.decoder.DecodeAll(plain, make([]byte, 0, b.Plain))
+func (r *Repository) decode(b placed, part []byte, offset int64) (plain []byte, err error) {
+	if b.Plain == 0 {
+		plain, err = r.decrypt(b, part, offset)
+	} else {
+		buffer := scratch.Get().(*[]byte)
+		defer scratch.Put(buffer)
+		if *buffer, err = r.decryptTo((*buffer)[:0], b, part, offset); err == nil {
+			plain, err = r.decoder.DecodeAll(*buffer, make([]byte, 0, int64(b.Plain)+decodeMargin))
+		}
 	}
 	if err != nil || Hash(plain) != b.ID {
 		return nil, r.suspect(b)

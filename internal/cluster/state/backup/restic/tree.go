@@ -6,6 +6,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"hash"
@@ -90,7 +92,7 @@ func store(n Node) storedNode {
 	return s
 }
 
-func (s storedNode) node() (n Node, err error) {
+func (s *storedNode) node() (n Node, err error) {
 	n = s.Node
 	if n.Name, err = strconv.Unquote(`"` + s.Name + `"`); err != nil || !isName(n.Name) {
 		return n, fmt.Errorf("%w: invalid name %.300q", ErrDamaged, s.Name)
@@ -173,6 +175,23 @@ func (t *Tree) Save() (ID, error) {
 
 // ReadTree calls visit for each entry of a directory, until it fails.
 func (r *Repository) ReadTree(ctx context.Context, id ID, visit func(Node) error) error {
+	return readEntries(ctx, r, id, func(stored *storedNode) error {
+		n, err := stored.node()
+		if err != nil {
+			return err
+		}
+		return visit(n)
+	})
+}
+
+// references are the fields of a Node that name other blobs. They are decoded much faster than all.
+type references struct {
+	Type    string `json:"type"`
+	Content []ID   `json:"content"`
+	Subtree ID     `json:"subtree"`
+}
+
+func readEntries[T any](ctx context.Context, r *Repository, id ID, visit func(*T) error) error {
 	var b placed
 	var pack []byte
 	err := r.followingPrunes(ctx, func() (err error) {
@@ -188,7 +207,7 @@ func (r *Repository) ReadTree(ctx context.Context, id ID, visit func(Node) error
 		if err != nil {
 			return err
 		}
-		return readNodes(bytes.NewReader(text), visit)
+		return readNodes(bytes.NewBuffer(text), visit)
 	}
 
 	// A large tree is decompressed twice rather than held: first to verify it.
@@ -208,23 +227,22 @@ func (r *Repository) ReadTree(ctx context.Context, id ID, visit func(Node) error
 	return readNodes(text, visit)
 }
 
-func readNodes(text io.Reader, visit func(Node) error) error {
-	decoder := json.NewDecoder(text)
-	for _, want := range []json.Token{json.Delim('{'), "nodes", json.Delim('[')} {
-		if token, err := decoder.Token(); err != nil || token != want {
+// readNodes passes the same variable to each call of visit.
+func readNodes[T any](text io.Reader, visit func(*T) error) error {
+	decoder := jsontext.NewDecoder(text, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	for _, want := range []string{"{", "nodes", "["} {
+		if token, err := decoder.ReadToken(); err != nil || token.String() != want {
 			return errors.New("a tree has an unknown format")
 		}
 	}
-	for decoder.More() {
-		var stored storedNode
-		if err := decoder.Decode(&stored); err != nil {
+
+	var entry, zero T
+	for decoder.PeekKind() != ']' {
+		entry = zero
+		if err := jsonv2.UnmarshalDecode(decoder, &entry); err != nil {
 			return fmt.Errorf("a tree has an unknown format: %w", err)
 		}
-		n, err := stored.node()
-		if err == nil {
-			err = visit(n)
-		}
-		if err != nil {
+		if err := visit(&entry); err != nil {
 			return err
 		}
 	}
