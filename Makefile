@@ -169,6 +169,7 @@ include test/suites.mk
 # ONLY=churn measures the memory retained after 1,800 pods.
 # ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
 # ONLY=backup compares with restic, ONLY=images with podman and containerd, and ONLY=tools cp, port-forward, Helm and DNS with Kubernetes.
+# ONLY=schedule compares scheduled backups with restic, and ONLY=schedule-large those of 10 GB and of a million files; it needs 15 GB of disk.
 # ONLY=pull compares the pull of a large image with a shell pipeline; ONLY=cache runs that image in a second cluster.
 # ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
 # AGAINST=file compares with another release's binary in alternating runs and reports regressions; run it before each release, against the previous one.

@@ -41,29 +41,66 @@ FROM generate_series(1, 3400000);`
 type backupInput struct {
 	name string
 	fill func(dir string) error
-	// change changes 1 % of it. If it is nil, scheduled backups are not compared.
+	// change changes 1 % of it, and busy, if set, is a script that keeps changing it in the pod.
 	change func(ctx context.Context, dir string, round int) error
+	busy   string
+}
+
+func (b *bench) backupInputs(ctx context.Context) ([]backupInput, error) {
+	code, err := os.ReadFile(b.cluster.Binary)
+	database := func(dir string) error { return command("sqlite3", filepath.Join(dir, "db"), databaseScript)(ctx) }
+	return []backupInput{
+		{name: "1,000 small files", fill: func(dir string) error { return writeSmallFiles(dir, code, 1000) }},
+		{name: "100,000 small files", fill: func(dir string) error { return writeSmallFiles(dir, code, 100_000) }, change: changeSmallFiles},
+		{name: "a 1 GB database", fill: database, change: changeDatabase, busy: busyDatabase},
+	}, err
+}
+
+// benchVolume is an input in a volume of a dedicated cluster.
+type benchVolume struct {
+	backupInput
+	cluster     *cluster.Cluster
+	dir, volume string
+}
+
+// onVolumes measures each input in a new cluster. It deletes no restored files between rounds, because that slows down
+// the next creates on ext4.
+func (b *bench) onVolumes(ctx context.Context, inputs []backupInput, measure func(benchVolume) ([]Result, error)) (all []Result, _ error) {
+	on := func(input backupInput) (_ []Result, err error) {
+		v := benchVolume{backupInput: input}
+		if v.dir, err = os.MkdirTemp(filepath.Dir(b.cluster.Data), "backup-"); err != nil {
+			return nil, err
+		}
+		if v.cluster, err = cluster.New(v.dir); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, v.cluster.Down(context.WithoutCancel(ctx), true)) }()
+		if v.volume, err = startVolumePod(ctx, v.cluster, v.dir); err != nil {
+			return nil, err
+		}
+		if err := input.fill(v.volume); err != nil {
+			return nil, err
+		}
+		return measure(v)
+	}
+
+	for _, input := range inputs {
+		results, err := on(input)
+		all = append(all, results...)
+		if err != nil {
+			return all, fmt.Errorf("%s: %w", input.name, err)
+		}
+	}
+	return all, nil
 }
 
 // backups compares backups and restores of one volume with restic's.
-func (b *bench) backups(ctx context.Context) (results []Result, err error) {
-	code, err := os.ReadFile(b.cluster.Binary)
+func (b *bench) backups(ctx context.Context) ([]Result, error) {
+	inputs, err := b.backupInputs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	top := filepath.Dir(b.cluster.Data)
-	for i, input := range []backupInput{
-		{"1,000 small files", func(dir string) error { return writeSmallFiles(dir, code, 1000) }, nil},
-		{"100,000 small files", func(dir string) error { return writeSmallFiles(dir, code, 100_000) }, changeSmallFiles},
-		{"a 1 GB database", func(dir string) error { return command("sqlite3", filepath.Join(dir, "db"), databaseScript)(ctx) }, changeDatabase},
-	} {
-		more, err := compareBackups(ctx, filepath.Join(top, fmt.Sprint("backup-", i)), input)
-		results = append(results, more...)
-		if err != nil {
-			return results, err
-		}
-	}
-	return results, nil
+	return b.onVolumes(ctx, inputs, func(v benchVolume) ([]Result, error) { return v.compareBackups(ctx) })
 }
 
 // writeSmallFiles writes pieces of code, of 256 bytes to 8 KiB, 100 per directory.
@@ -80,57 +117,38 @@ func writeSmallFiles(dir string, code []byte, count int) error {
 	return nil
 }
 
-// compareBackups uses a new cluster in dir. It deletes no restored files between rounds, because that slows down the
-// next creates on ext4.
-func compareBackups(ctx context.Context, dir string, input backupInput) (_ []Result, err error) {
-	c, err := cluster.New(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, c.Down(context.WithoutCancel(ctx), true)) }()
-	volume, err := startVolumePod(ctx, c, dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := input.fill(volume); err != nil {
-		return nil, err
-	}
-
-	own := &bench{cluster: c}
-	file := filepath.Join(dir, "backup.tar.zst")
-	repository := filepath.Join(dir, "restic")
-	restic := resticIn(repository)
-	newRepository := func(ctx context.Context) error { return errors.Join(os.RemoveAll(repository), restic("init")(ctx)) }
-	backup, err := race(ctx, "backup of "+input.name, raceRounds,
+func (v benchVolume) compareBackups(ctx context.Context) ([]Result, error) {
+	own := &bench{cluster: v.cluster}
+	file := filepath.Join(v.dir, "backup.tar.zst")
+	restic := resticIn(v.repository())
+	newRepository := func(ctx context.Context) error { return errors.Join(os.RemoveAll(v.repository()), restic("init")(ctx)) }
+	backup, err := race(ctx, "backup of "+v.name, raceRounds,
 		entrant{before: command("rm", "-f", file), run: own.proa("backup", file)},
-		entrant{name: "restic", before: newRepository, run: restic("backup", volume)})
+		entrant{name: "restic", before: newRepository, run: restic("backup", v.volume)})
 	if err != nil {
 		return nil, err
 	}
 
 	results := []Result{backup.within(1)}
-	var scheduled []Result
-	if input.change != nil {
-		scheduled, err = compareSchedules(ctx, c, dir, volume, input)
+	if err := v.cluster.Down(ctx, false); err != nil {
+		return results, err
 	}
-	if err := errors.Join(err, c.Down(ctx, false)); err != nil {
-		return append(results, scheduled...), err
-	}
-
-	restore, err := race(ctx, "restore of "+input.name, raceRounds,
+	restore, err := race(ctx, "restore of "+v.name, raceRounds,
 		entrant{run: own.proa("restore", file)},
-		entrant{name: "restic", run: restoreElsewhere(restic, dir)})
+		entrant{name: "restic", run: restoreElsewhere(restic, v.dir)})
 	if err == nil {
 		results = append(results, restore.within(1))
 	}
-	return append(results, scheduled...), err
+	return results, err
+}
+
+func resticArgs(repository string, args ...string) []string {
+	return append([]string{"--quiet", "--no-cache", "--repo", repository, "--password-command", "echo bench"}, args...)
 }
 
 // resticIn returns a function that makes steps of restic's arguments.
 func resticIn(repository string) func(args ...string) step {
-	return func(args ...string) step {
-		return command("restic", append([]string{"--quiet", "--no-cache", "--repo", repository, "--password-command", "echo bench"}, args...)...)
-	}
+	return func(args ...string) step { return command("restic", resticArgs(repository, args...)...) }
 }
 
 func restoreElsewhere(restic func(args ...string) step, dir string) step {

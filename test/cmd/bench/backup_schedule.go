@@ -1,17 +1,17 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
-
-	"github.com/proa-project/proa/internal/cluster/state/control"
-	"github.com/proa-project/proa/internal/sys/pace"
-	"github.com/proa-project/proa/test/lib/cluster"
 )
 
 // changeDatabase rewrites another 1 % of the rows of databaseScript in each round.
@@ -31,86 +31,184 @@ func changeSmallFiles(_ context.Context, dir string, round int) error {
 	return err
 }
 
-// series is the times and uploads of a first backup and of those that follow it.
-type series struct{ seconds, mebibytes []float64 }
-
-func (s *series) add(took time.Duration, bytes int64) {
-	s.seconds = append(s.seconds, took.Seconds())
-	s.mebibytes = append(s.mebibytes, float64(bytes)/(1<<20))
-}
-
 // scheduleInterval leaves time for a backup, its prune and the next change.
 const scheduleInterval = 30 * time.Second
 
-// compareSchedules compares scheduled backups to a directory with restic's, and then their restores. It stops the cluster.
-func compareSchedules(ctx context.Context, c *cluster.Cluster, dir, volume string, input backupInput) ([]Result, error) {
-	target, repository := filepath.Join(dir, "scheduled"), filepath.Join(dir, "restic-scheduled")
-	own, restic := &bench{cluster: c}, resticIn(repository)
-	schedule := own.proa("up", "--backup-to", target, "--backup-recipients", "none", "--backup-interval", scheduleInterval.String())
-	if err := errors.Join(os.Mkdir(target, 0o700), schedule(ctx)); err != nil {
-		return nil, err
-	}
-
-	var ours, theirs series
-	var last time.Time
-	for round := range raceRounds + 1 {
-		health, err := awaitBackup(ctx, c, last)
-		if err != nil {
-			return nil, err
-		}
-		last = health.LastSuccess
-		ours.add(health.Duration, health.Uploaded)
-		if err := input.change(ctx, volume, round); err != nil {
-			return nil, err
-		}
-	}
-	if err := errors.Join(own.proa("up", "--backup-to=")(ctx), restic("init")(ctx)); err != nil {
-		return nil, err
-	}
-	for round := range raceRounds + 1 {
-		before := sizeOfTree(repository)
-		took, err := entrant{run: restic("backup", volume)}.lap(ctx)
-		theirs.add(took, sizeOfTree(repository)-before)
-		if err := errors.Join(err, input.change(ctx, volume, round)); err != nil {
-			return nil, err
-		}
-	}
-
-	results := []Result{
-		versus("restic", "first scheduled backup of "+input.name, "s", ours.seconds[:1], theirs.seconds[:1]).within(1),
-		versus("restic", "next one, with 1 % of "+input.name+" changed", "s", ours.seconds[1:], theirs.seconds[1:]).within(1),
-		versus("restic", "upload for 1 % of "+input.name, "MiB", ours.mebibytes[1:], theirs.mebibytes[1:]).within(1.5),
-	}
-	if err := c.Down(ctx, false); err != nil {
-		return results, err
-	}
-	restore, err := race(ctx, "restore of a scheduled backup of "+input.name, raceRounds,
-		entrant{run: own.proa("restore", target)},
-		entrant{name: "restic", run: restoreElsewhere(restic, dir)})
+// schedules compares scheduled backups to a directory with restic's, and then their restores.
+func (b *bench) schedules(ctx context.Context) ([]Result, error) {
+	inputs, err := b.backupInputs(ctx)
 	if err != nil {
-		return results, err
+		return nil, err
 	}
-	return append(results, restore.within(1)), nil
+	return b.onVolumes(ctx, inputs[1:], func(v benchVolume) ([]Result, error) {
+		results, err := v.compareSchedules(ctx, raceRounds)
+		if err != nil {
+			return results, err
+		}
+		if v.busy != "" {
+			temporary, err := v.measureTemporary(ctx)
+			if err != nil {
+				return results, err
+			}
+			results = append(results, temporary)
+		}
+		restore, err := v.compareScheduledRestores(ctx)
+		if err != nil {
+			return results, err
+		}
+		return append(results, restore.within(1)), nil
+	})
 }
 
-// awaitBackup returns the schedule's health after a backup that has begun later than the given time.
-func awaitBackup(ctx context.Context, c *cluster.Cluster, after time.Time) (control.BackupHealth, error) {
-	for pace.Sleep(ctx, 500*time.Millisecond) {
-		status, err := c.Status(ctx)
-		if err != nil {
-			return control.BackupHealth{}, err
+// largeSchedules compares backups at the sizes at which their memory matters.
+func (b *bench) largeSchedules(ctx context.Context) ([]Result, error) {
+	code, err := os.ReadFile(b.cluster.Binary)
+	if err != nil {
+		return nil, err
+	}
+	return b.onVolumes(ctx, []backupInput{
+		{name: "a 10 GB file", fill: func(dir string) error { return writePages(dir, 0, largePages) }, change: changePages},
+		{name: "a million small files", fill: func(dir string) error { return writeSmallFiles(dir, code, 1_000_000) }, change: changeSmallFiles},
+	}, func(v benchVolume) ([]Result, error) { return v.compareSchedules(ctx, 1) })
+}
+
+const pageSize, largePages = 1 << 20, 10_000_000_000 >> 20
+
+// writePages writes a part of a file in which a sixteenth is random.
+func writePages(dir string, first, count int) error {
+	file, err := os.OpenFile(filepath.Join(dir, "pages"), os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	page := bytes.Repeat([]byte{'x'}, pageSize)
+	for i := first; i < first+count && err == nil; i++ {
+		for block := range slices.Chunk(page, 4096) {
+			_, _ = rand.Read(block[:256]) // it never fails
 		}
-		for _, health := range status.BackupHealth {
-			switch {
-			case health.Schedule != control.OffsiteSchedule:
-			case len(health.Alarms) > 0:
-				return health, errors.New(health.Alarms[0].Message)
-			case health.LastSuccess.After(after):
-				return health, nil
+		_, err = file.WriteAt(page, int64(i)*pageSize)
+	}
+	return errors.Join(err, file.Close())
+}
+
+func changePages(_ context.Context, dir string, round int) error {
+	return writePages(dir, round*largePages/100, largePages/100)
+}
+
+func (v benchVolume) target() string     { return filepath.Join(v.dir, "scheduled") }
+func (v benchVolume) repository() string { return filepath.Join(v.dir, "restic") }
+
+func (v benchVolume) schedule(ctx context.Context, interval time.Duration) error {
+	_, err := v.cluster.Proa(ctx, "up", "--backup-to", v.target(), "--backup-recipients", "none", "--backup-interval", interval.String())
+	return err
+}
+
+// ownSeries measures a first backup, and that many more. It leaves the schedule off.
+func (v benchVolume) ownSeries(ctx context.Context, rounds int) (series []backupUsage, _ error) {
+	status, err := v.cluster.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	idle := usageOf(status.PID)
+	if err := cmp.Or(os.Mkdir(v.target(), 0o700), v.schedule(ctx, 24*time.Hour)); err != nil {
+		return nil, err
+	}
+
+	watcher := backupWatcher{cluster: v.cluster, idle: idle.memory}
+	for round := 0; ; round++ {
+		usage, err := watcher.await(ctx)
+		if err != nil {
+			return nil, err
+		}
+		series = append(series, usage)
+		if round == rounds {
+			_, err := v.cluster.Proa(ctx, "up", "--backup-to=")
+			return series, err
+		}
+
+		if err := v.change(ctx, v.volume, round); err != nil {
+			return nil, err
+		}
+		if round == 0 { // the first backup may take longer than an interval
+			if err := v.schedule(ctx, max(scheduleInterval, time.Since(watcher.last).Round(time.Second)+5*time.Second)); err != nil {
+				return nil, err
 			}
 		}
 	}
-	return control.BackupHealth{}, ctx.Err()
+}
+
+func (v benchVolume) resticSeries(ctx context.Context, rounds int) (series []backupUsage, _ error) {
+	if err := resticIn(v.repository())("init")(ctx); err != nil {
+		return nil, err
+	}
+	for round := range rounds + 1 {
+		usage, err := resticBackup(ctx, v.repository(), v.volume)
+		if err := cmp.Or(err, v.change(ctx, v.volume, rounds+round)); err != nil {
+			return nil, err
+		}
+		series = append(series, usage)
+	}
+	return series, nil
+}
+
+func (v benchVolume) compareSchedules(ctx context.Context, rounds int) ([]Result, error) {
+	ours, err := v.ownSeries(ctx, rounds)
+	if err != nil {
+		return nil, err
+	}
+	theirs, err := v.resticSeries(ctx, rounds)
+	if err != nil {
+		return nil, err
+	}
+
+	row := func(name, unit string, from, to int, value func(backupUsage) float64) Result {
+		var own, other []float64
+		for i := from; i < to; i++ {
+			own = append(own, value(ours[i]))
+			other = append(other, value(theirs[i]))
+		}
+		return versus("restic", fmt.Sprintf(name, v.name), unit, own, other)
+	}
+	seconds := func(u backupUsage) float64 { return u.seconds }
+	cpu := func(u backupUsage) float64 { return u.cpu }
+	memory := func(u backupUsage) float64 { return u.memory }
+	return []Result{
+		row("first scheduled backup of %s", "s", 0, 1, seconds).within(1),
+		row("CPU time for the first of %s", "s", 0, 1, cpu).within(1),
+		row("extra memory for the first of %s", "MiB", 0, 1, memory).within(1),
+		row("next one, with 1 %% of %s changed", "s", 1, len(ours), seconds).within(1),
+		row("CPU time for 1 %% of %s", "s", 1, len(ours), cpu).within(1),
+		row("extra memory for 1 %% of %s", "MiB", 1, len(ours), memory).within(1),
+		row("upload for 1 %% of %s", "MiB", 1, len(ours), func(u backupUsage) float64 { return u.uploaded }).within(1.5),
+	}, nil
+}
+
+// busyDatabase rewrites random pages of databaseScript's file for as long as /data/busy exists, up to 100 per second.
+const busyDatabase = `touch /data/busy; while [ -e /data/busy ]; do
+  dd if=/dev/urandom of=/data/db bs=4k count=1 conv=notrunc seek=$(((RANDOM * 32768 + RANDOM) % 240000)); usleep 10000
+done >/dev/null 2>&1 </dev/null &`
+
+// measureTemporary measures the disk space that a backup takes while the pod writes. It leaves the schedule off.
+func (v benchVolume) measureTemporary(ctx context.Context) (Result, error) {
+	watcher := backupWatcher{cluster: v.cluster, last: time.Now()}
+	_, err := v.cluster.Kubectl(ctx, "exec", "data", "--", "sh", "-c", v.busy)
+	if err := cmp.Or(err, v.schedule(ctx, time.Second)); err != nil {
+		return Result{}, err
+	}
+	usage, err := watcher.await(ctx)
+	_, offErr := v.cluster.Proa(ctx, "up", "--backup-to=")
+	goal := float64(sizeOfTree(v.volume)) / mebibyte / 10
+	return atMost("temporary disk space for "+v.name+" that is busy", usage.temporary, "MiB", goal),
+		errors.Join(err, offErr, os.Remove(filepath.Join(v.volume, "busy")))
+}
+
+// compareScheduledRestores stops the cluster.
+func (v benchVolume) compareScheduledRestores(ctx context.Context) (Result, error) {
+	if err := v.cluster.Down(ctx, false); err != nil {
+		return Result{}, err
+	}
+	return race(ctx, "restore of a scheduled backup of "+v.name, raceRounds,
+		entrant{run: (&bench{cluster: v.cluster}).proa("restore", v.target())},
+		entrant{name: "restic", run: restoreElsewhere(resticIn(v.repository()), v.dir)})
 }
 
 func sizeOfTree(dir string) (size int64) {

@@ -139,6 +139,11 @@ var parts = []part{
 	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.compareWithKubeProxy(ctx) }},
 	// The next parts enlarge the heap, so they follow the comparisons of memory.
 	{name: "backup", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.backups(ctx) }},
+	{name: "schedule", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.schedules(ctx) }},
+	{
+		name: "schedule-large", onRequest: true,
+		measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.largeSchedules(ctx) },
+	},
 	{name: "images", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.images(ctx, o) }},
 	{name: "tools", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.tools(ctx) }},
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.growth(ctx) }},
