@@ -135,7 +135,8 @@ torture-short: setup build test-tools
 	go test -vet=off -count=1 -timeout 1h -v ./test/suites/torture
 
 upgrade-test: setup build test-tools
-	$(TORTURE) -timeout 1h ./test/suites/torture -run '^(TestUpgrade|TestMixedVersions)$$'
+	@hack/setup.sh test $(if $(filter file,$(origin WEED)),seaweedfs)
+	PROA_WEED=$(WEED) $(TORTURE) -timeout 1h ./test/suites/torture -run '^(TestUpgrade|TestMixedVersions|TestBackupsAcrossReleases)$$'
 
 database-test: setup build test-tools
 	PROA_SEQUENCE_SEEDS=$(or $(PROA_SEQUENCE_SEEDS),1-4) $(TORTURE) -timeout 2h ./test/suites/torture -run '^Test(RestoresOfBusyDatabases|ScheduledBackupsOfBusyDatabases|DatabaseSequences)$$'
