@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/pace"
 	"github.com/proa-project/proa/test/lib/cluster"
 )
@@ -49,9 +50,13 @@ func usageOf(pid int) (u backupUsage) {
 
 // await returns the usage of the next backup. It samples the server ten times for each status.
 func (w *backupWatcher) await(ctx context.Context) (u backupUsage, _ error) {
+	l, err := layout.For(w.cluster.Data)
+	if err != nil {
+		return u, err
+	}
 	var cpuBefore float64
 	for {
-		status, err := w.cluster.Status(ctx)
+		status, err := control.Dial(l.Control()).Status(ctx) // a command would compete for the CPUs
 		if err != nil {
 			return u, err
 		}

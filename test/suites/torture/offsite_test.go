@@ -166,7 +166,7 @@ func TestOffsiteBackupSurvivesTheLossOfAllServers(t *testing.T) {
 func (o *offsite) loseTheUploader() {
 	var uploader *host
 	var before []string
-	heal := o.interrupt(func() { o.fillVolume(o.servers[0], 8<<20) }, func() {
+	heal := o.interrupt(func() { o.fillVolume(o.servers[0], 32<<20) }, func() {
 		uploading := o.awaitBackups(o.servers[0], "a server uploads", func(b control.Backup) bool { return b.Uploader != "" })
 		uploader, before = o.hostNamed(uploading.Uploader), o.backups()
 		o.powerOff(uploader)

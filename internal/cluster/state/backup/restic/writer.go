@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// packSizes are the sizes from which a pack is full. Those of trees are small, because they are read whole.
-var packSizes = [kinds]int{dataBlob: 8 << 20, treeBlob: 2 << 20}
+// packSizes are the sizes from which a pack is full. Each worker holds one in memory, and those of trees are read whole.
+var packSizes = [kinds]int{dataBlob: 4 << 20, treeBlob: 2 << 20}
 
 // Writer adds blobs in the background. One goroutine may use it at a time. After a failure, the Repository's index
 // must be loaded again.
