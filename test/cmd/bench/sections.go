@@ -32,7 +32,10 @@ const pullMethod = "The pipeline unpacks all layers concurrently, and checks no 
 func (r Report) sections() (found []section) {
 	for _, s := range []section{
 		{title: "Compared with Kubernetes", method: kubernetesMethod, parts: []string{"kubernetes"}},
-		{title: "Features", method: featuresMethod, parts: []string{"podman", "containerd", "backup", "schedule", "schedule-large", "images", "tools"}},
+		{
+			title: "Features", method: featuresMethod,
+			parts: []string{"podman", "containerd", "backup", "schedule", "schedule-large", "images", "tools"},
+		},
 		{title: "Services compared with kube-proxy", method: networkMethod, parts: []string{"network"}},
 		{
 			title: "Startup, pods and memory", method: generalMethod,

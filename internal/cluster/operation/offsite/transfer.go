@@ -24,7 +24,9 @@ func (s *Store) Upload(ctx context.Context, o Object, recipients []string, write
 }
 
 // upload is Upload, but passes the object with its name to write, and copies what it stores to tee.
-func (s *Store) upload(ctx context.Context, o Object, recipients []string, tee io.Writer, write func(io.Writer, Object) error) (Object, error) {
+func (s *Store) upload(
+	ctx context.Context, o Object, recipients []string, tee io.Writer, write func(io.Writer, Object) error,
+) (Object, error) {
 	if len(recipients) == 0 {
 		return o, NoRecipientsError{Flag: "--recipients"}
 	}

@@ -465,7 +465,9 @@ func TestNodeCannotForgeItsPartOfASnapshot(t *testing.T) {
 		"siblings with another node's chunk": among("storage", "file", 5, foreign),
 		"siblings outside the volumes":       among("pki", "ca.key", 3, own),
 		"a sibling with dots":                among("storage", "../n/file", 3, own),
-		"siblings that are cut short":        func(a *archive) error { return a.bytes(siblingsName, appendString(appendString(nil, "storage"), "f")) },
+		"siblings that are cut short": func(a *archive) error {
+			return a.bytes(siblingsName, appendString(appendString(nil, "storage"), "f"))
+		},
 		"a hard link elsewhere": func(a *archive) error {
 			return a.tar.WriteHeader(&tar.Header{Name: "storage/f", Typeflag: tar.TypeLink})
 		},
