@@ -3,11 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -65,8 +65,8 @@ func (w *backupWatcher) await(ctx context.Context) (u backupUsage, _ error) {
 		for _, health := range status.BackupHealth {
 			switch {
 			case health.Schedule != control.OffsiteSchedule:
-			case len(health.Alarms) > 0:
-				return u, errors.New(health.Alarms[0].Message)
+			case slices.ContainsFunc(health.Alarms, isFailure):
+				return u, fmt.Errorf("the schedule has alarms: %v", health.Alarms)
 			case health.LastSuccess.After(w.last):
 				w.last = health.LastSuccess
 				u.seconds = health.Duration.Seconds()
@@ -89,6 +89,9 @@ func (w *backupWatcher) await(ctx context.Context) (u backupUsage, _ error) {
 		}
 	}
 }
+
+// isFailure ignores that a backup takes longer than the benchmark's interval.
+func isFailure(alarm control.BackupAlarm) bool { return alarm.Reason != control.BackupOverdue }
 
 // resticBackup returns the usage of a backup by restic.
 func resticBackup(ctx context.Context, repository, volume string) (u backupUsage, _ error) {
