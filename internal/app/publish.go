@@ -23,9 +23,7 @@ func (s *system) exposeToHost() error {
 		return nil
 	}
 
-	if sharesRanges := s.cluster.Template != "" && !s.cluster.OwnRanges; sharesRanges {
-		s.log.Warn("This copy has the addresses of its template, where they may lead; create it again")
-	} else if err := s.enclave.Expose(pods); err != nil {
+	if err := s.enclave.Expose(pods); err != nil {
 		s.log.Warn("The host reaches this cluster only by its first node's InternalIP and port mappings", "err", err)
 	}
 	own := cidrs.InFamily(s.cluster.PodRanges(), pods.Addr()).Addr().Next()

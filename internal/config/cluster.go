@@ -104,6 +104,9 @@ func (c Cluster) Fixed() *plan.Existing {
 // InNamespaces reports whether the cluster is isolated or a copy, and so has its own network namespace.
 func (c Cluster) InNamespaces() bool { return c.Isolated || c.Template != "" }
 
+// SharesRanges reports whether the cluster is a copy that has yet to leave its template's ranges.
+func (c Cluster) SharesRanges() bool { return migrate.SharedRanges(c.Template, c.OwnRanges) }
+
 // RanBefore reports whether an earlier start created the cluster's state.
 func (c Cluster) RanBefore(l layout.Layout) bool {
 	return c.ID != "" || migrate.ClusterWithoutID(l.Kubeconfig())

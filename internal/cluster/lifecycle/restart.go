@@ -151,7 +151,11 @@ func (p serverProcess) restartDetached(ctx context.Context, progress notice.Func
 	if err := p.stop(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	cmd, report, err := spawn(placement.Existing(l), p.args, append(slices.Clone(p.env), config.TokenEnv+"="))
+	existing := placement.Existing(l)
+	if err := separateCopy(ctx, progress, existing); err != nil {
+		return fmt.Errorf("%w\nFix the cause, then run: %s", err, p.startCommand())
+	}
+	cmd, report, err := spawn(existing, p.args, append(slices.Clone(p.env), config.TokenEnv+"="))
 	if err == nil {
 		defer report.Close()
 		defer context.AfterFunc(ctx, func() { report.Close() })()

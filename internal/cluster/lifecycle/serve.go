@@ -21,6 +21,9 @@ func Serve(ctx context.Context, c config.Config, cmd placement.Command) (context
 	// Enter before NewForeground, which takes the variables for progress reports out of the environment.
 	provider := placement.For(c.Plan)
 	if err = template.Create(ctx, cmd.Progress, c); err == nil {
+		err = separateCopy(ctx, cmd.Progress, c)
+	}
+	if err == nil {
 		_, err = provider.Enter(ctx, c, cmd)
 	}
 

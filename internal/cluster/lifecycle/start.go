@@ -84,6 +84,9 @@ func launch(ctx context.Context, progress notice.Func, c config.Config, args, en
 	if err := checkHost(ctx, progress, c); err != nil {
 		return err
 	}
+	if err := separateCopy(ctx, progress, c); err != nil {
+		return err
+	}
 	if err := SaveProxy(progress, c.Layout, false); err != nil {
 		return err
 	}

@@ -92,13 +92,17 @@ func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, e
 	return all, nil
 }
 
-// encode serializes the objects into the values map, which is indexed by etcd key, and deletes the keys of removed
-// objects. It also deletes all keys outside the Kubernetes API prefix, which hold the source cluster's ID, keyring,
-// credentials and server list. Only its Kubernetes version stays.
-func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
+// dropIdentity deletes all keys outside the Kubernetes API prefix, which hold the source cluster's ID, keyring, credentials
+// and server list. Only its Kubernetes version stays.
+func dropIdentity(values map[string][]byte) {
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {
-		return !strings.HasPrefix(key, etcdrecord.APIPrefix+"/") && key != kubeversion.EtcdKey || c.transformer(key) != nil
+		return !strings.HasPrefix(key, etcdrecord.APIPrefix+"/") && key != kubeversion.EtcdKey
 	})
+}
+
+// encode serializes the objects into the values map, which is indexed by etcd key, and deletes the keys of removed objects.
+func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
+	maps.DeleteFunc(values, func(key string, _ []byte) bool { return c.transformer(key) != nil })
 	for key, object := range all {
 		plain, err := runtime.Encode(c.serializer, object)
 		if err == nil {

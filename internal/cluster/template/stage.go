@@ -72,6 +72,7 @@ func stage(ctx context.Context, c config.Config, src *source) (warnings []string
 		if err := rekey(all, keys); err != nil {
 			return err
 		}
+		dropIdentity(values)
 		return codec.encode(ctx, all, values)
 	})
 	return append(warnings, src.inconsistent(kept)...), err

@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/sys/filelock"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // Open loads or creates the cluster in a data directory, and adds it to the host's list of clusters.
@@ -102,8 +103,9 @@ func listedClusters(list string) map[string]config.Cluster {
 	for _, link := range links {
 		dir, _ := os.Readlink(link) // it only names the cluster
 		c, err := config.ReadCluster(layout.Layout{Data: link}.Cluster())
-		if errors.Is(err, fs.ErrNotExist) {
-			c, err = config.ReadCluster(reservationFile(layout.Layout{Data: link}))
+		reservation := reservationFile(layout.Layout{Data: link})
+		if errors.Is(err, fs.ErrNotExist) || c.SharesRanges() && fspath.Exists(reservation) {
+			c, err = config.ReadCluster(reservation)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			_ = os.Remove(link)
