@@ -9,6 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/handle"
 	"github.com/proa-project/proa/internal/cluster/isolation/container"
 	"github.com/proa-project/proa/internal/cluster/operation/gateway"
+	"github.com/proa-project/proa/internal/cluster/placement"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/config/target"
 	"github.com/proa-project/proa/internal/sys/trust"
@@ -25,7 +26,7 @@ func runGateway(ctx context.Context, args []string) int {
 
 // driverCaller returns what the driver needs on Linux. Under sudo, it serves the calling user, as the host does.
 func driverCaller() handle.Caller {
-	c := handle.Caller{HostClusters: listOnHost}
+	c := handle.Caller{HostClusters: listOnHost, CheckRanges: placement.CheckRequestedRanges}
 	if trust.Caller() == "" {
 		return c
 	}

@@ -100,6 +100,11 @@ func (c *cluster) checkRequest(r *upRequest) (err error) {
 			return err
 		}
 	}
+	if !c.exists() && c.CheckRanges != nil {
+		if err := c.CheckRanges(r.Settings); err != nil {
+			return err
+		}
+	}
 	if r.Ephemeral {
 		if c.exists() {
 			return fmt.Errorf("--ephemeral: the cluster %q already exists", c.name)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
@@ -60,6 +61,7 @@ func (h Host) translateFrom(config io.Reader, o translate.Options) (c translate.
 		return c, err
 	}
 	o.Built, o.FreePort, o.MinVersion = builtVersion, freePort, os.Getenv(translate.MinVersionEnv)
+	o.NoRoutes = runtime.GOOS != "linux"
 	c, err = translate.Translate(parsed, o)
 	for _, note := range c.Notes {
 		h.log("Note: %s", note)

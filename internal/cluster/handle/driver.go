@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/proa-project/proa/internal/cluster/state/kubeconfig"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/config/target"
 	"github.com/proa-project/proa/internal/kube/dockerconfig"
 	"github.com/proa-project/proa/internal/sys/notice"
@@ -31,6 +32,8 @@ type NewDriver func(Caller) Driver
 type Caller struct {
 	// HostClusters returns the clusters that run without a container. It is nil on a system that cannot have any.
 	HostClusters func() []target.Cluster
+	// CheckRanges returns an error if the ranges in the settings lead to one of those clusters. It is nil if HostClusters is.
+	CheckRanges func(settings.Settings) error
 	// Sudo is set if root runs the command for another user.
 	Sudo *SudoUser
 	// Kubectl runs the built-in kubectl, and returns its exit code.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -16,7 +17,10 @@ import (
 	"github.com/proa-project/proa/internal/cluster/operation/service"
 	"github.com/proa-project/proa/internal/cluster/state/datadir"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/cidrs"
 	"github.com/proa-project/proa/internal/config/plan"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/sys/notice"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -33,6 +37,11 @@ func (inUserNamespace) Enter(ctx context.Context, c config.Config, cmd Command) 
 	if err := datadir.CheckOwner(c.Layout); err != nil {
 		return true, err
 	}
+	if cmd.Purpose == Start || cmd.Purpose == Serve {
+		if err := checkRootlessRanges(c, cmd.Progress); err != nil {
+			return true, err
+		}
+	}
 	child, err := rootlessChild(ctx, c, cmd)
 	if err != nil {
 		return true, err
@@ -47,6 +56,26 @@ func (inUserNamespace) Enter(ctx context.Context, c config.Config, cmd Command) 
 		cmd.Progress.Infof("The cluster stops when you log out. To keep it running and start it at boot, run: loginctl enable-linger")
 	}
 	return true, process.ExitCodeOf(err)
+}
+
+// checkRootlessRanges rejects a new cluster whose addresses would lead to one of root's. An existing one gets a warning,
+// because root's has come later, and cannot see it.
+func checkRootlessRanges(c config.Config, progress notice.Func) error {
+	if existing := config.PeekCluster(c.Layout).Ranges.All(); len(existing) > 0 {
+		if err := cidrs.CheckUnclaimed(existing); err != nil {
+			progress.Warnf("%v: create one of the two again with other ranges", err)
+		}
+		return nil
+	}
+	return CheckRequestedRanges(c.Settings)
+}
+
+// CheckRequestedRanges returns an error if the ranges of a new rootless cluster or container lead to a cluster of root's.
+func CheckRequestedRanges(s settings.Settings) error {
+	if err := cidrs.CheckUnclaimed(slices.Concat(s.ClusterCIDRs, s.ServiceCIDRs)); err != nil {
+		return fmt.Errorf("%w: choose another --cluster-cidr or --service-cidr", err)
+	}
+	return nil
 }
 
 // rootlessChild checks the host, and returns the process that takes a command over.

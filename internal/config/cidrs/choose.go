@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -145,6 +146,32 @@ func (r Ranges) CheckClusters(used []netdump.Route) error {
 			return advice.Errorf("another cluster on this host uses this cluster's addresses %s (link %s): stop it with `proa down "+
 				"--data-dir DIR`, or delete this cluster (%s) and create it again",
 				r.All()[i], u.Link, advice.Run("down --purge"))
+		}
+	}
+	return nil
+}
+
+// enclaveLink matches the link to a cluster in namespaces.
+var enclaveLink = regexp.MustCompile(`^p[0-9a-f]{5}_`)
+
+// CheckUnclaimed returns an error if the host routes a part of the ranges to a cluster. It is for a cluster that has its own
+// routing table, and so would start although its addresses lead from the host to that other one.
+func CheckUnclaimed(ranges []netip.Prefix) error {
+	if len(ranges) == 0 {
+		return nil
+	}
+	routes, err := netdump.Routes(true)
+	if err != nil {
+		return err
+	}
+	return checkUnclaimed(ranges, routes)
+}
+
+func checkUnclaimed(ranges []netip.Prefix, routes []netdump.Route) error {
+	for _, route := range routes {
+		isOfCluster := strings.HasPrefix(route.Link, LinkPrefix) || enclaveLink.MatchString(route.Link)
+		if i := slices.IndexFunc(ranges, route.To.Overlaps); i >= 0 && isOfCluster {
+			return fmt.Errorf("addresses in %s lead to another cluster on this host", ranges[i])
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/network/netdump"
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 func routesTo(pairs ...string) (all []netdump.Route) {
@@ -113,6 +114,21 @@ func TestNodeBits(t *testing.T) {
 	} {
 		if got := NodeBits(netip.MustParsePrefix(c.cluster), c.pods); got != c.want {
 			t.Errorf("%d pods in %s: /%d, want /%d", c.pods, c.cluster, got, c.want)
+		}
+	}
+}
+
+func TestRangesThatLeadToAClusterAreClaimed(t *testing.T) {
+	routes := []netdump.Route{
+		{To: netip.MustParsePrefix("10.42.0.0/16"), Link: "proa0123abcd"},
+		{To: netip.MustParsePrefix("10.244.0.0/16"), Link: nft.PodLinkPrefix("0123abcd") + "0123abcd"},
+		{To: netip.MustParsePrefix("10.0.0.0/8"), Link: "ppp0"},
+	}
+	for text, claimed := range map[string]bool{
+		"10.42.0.0/16": true, "10.42.7.0/24": true, "10.32.0.0/12": true, "10.244.0.0/16": true, "10.43.0.0/16": false, "fd00::/56": false,
+	} {
+		if err := checkUnclaimed([]netip.Prefix{netip.MustParsePrefix(text)}, routes); (err != nil) != claimed {
+			t.Errorf("%s: got %v, want an error: %t", text, err, claimed)
 		}
 	}
 }

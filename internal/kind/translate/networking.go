@@ -26,7 +26,7 @@ func (t *translator) networking(given v1alpha4.Networking) {
 	}
 	t.subnet("networking.serviceSubnet", "service-cidr", n.ServiceSubnet, n.IPFamily)
 	// An isolated cluster takes kind's default by itself, unless another cluster on the host has it.
-	if given.PodSubnet != "" || t.options.InContainer {
+	if given.PodSubnet != "" || t.options.NoRoutes {
 		t.subnet("networking.podSubnet", "cluster-cidr", n.PodSubnet, n.IPFamily)
 	}
 	t.apiServer(given)

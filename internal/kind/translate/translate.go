@@ -26,6 +26,8 @@ type Options struct {
 	Dir         string // the base of relative paths
 	InContainer bool   // the cluster runs in a container, which already isolates it
 	MinVersion  string // the value of MinVersionEnv
+	// NoRoutes is set if the host routes to no cluster, so that each can have kind's default pod CIDR.
+	NoRoutes bool
 	// Built returns the minor version for which `kind build node-image` was given an image's name, or "".
 	Built func(image string) string
 	// FreePort returns an unused port of the host.

@@ -19,11 +19,15 @@ import (
 
 // foreignRanges returns what a new cluster avoids although it sees no route there, and no listed cluster has it.
 func foreignRanges() ([]netip.Prefix, error) {
-	if !rootless.Inside() {
-		return cidrs.Foreign(os.Getenv(container.Env) != ""), nil
+	ofRoutedClusters := slices.Concat(cidrs.Foreign(true), config.CustomaryPods)
+	switch {
+	case rootless.Inside():
+		routed, err := rootless.HostRanges()
+		return append(routed, ofRoutedClusters...), err
+	case os.Getenv(container.Env) != "":
+		return ofRoutedClusters, nil
 	}
-	routed, err := rootless.HostRanges()
-	return slices.Concat(routed, cidrs.Foreign(true), config.CustomaryPods), err
+	return cidrs.Foreign(false), nil
 }
 
 // reachable returns the ranges by which the host reaches a cluster.
@@ -79,7 +83,7 @@ type TakenRanges struct {
 	Listed    []netip.Prefix // belong to other clusters, reachable or not
 }
 
-// reservationFile stands in for the cluster.json of a copy that is still being made.
+// reservationFile stands in for the cluster.json of a copy that is still being made, or moved to other ranges.
 func reservationFile(l layout.Layout) string { return filepath.Join(l.Node(), "reserved-ranges.json") }
 
 // ReserveRanges adds a copy to the host's list of clusters, with the ranges that choose returns. No other cluster chooses
