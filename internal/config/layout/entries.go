@@ -77,7 +77,7 @@ var entries = []Entry{
 	{"storage/", Early | Rebuilt | Inherited | Dedicated | Mixed, "[`local-path` volumes](../guides/storage.md)",
 		"restore a [backup](../guides/backup.md)"},
 	{"local-nodes.yaml", Early | Saved | Inherited, "the list of [local nodes](../guides/local-nodes.md)", restoreSettings},
-	{"nodes/", Mixed, "the data directories of local nodes", "they are recreated, without their volumes"},
+	{"nodes/", Early | Mixed, "the data directories of local nodes", "they are recreated, without their volumes"},
 	{"registries.yaml proxy.yaml encryption.yaml", setting | Generated, "settings for [registries](../guides/images.md#registry-mirrors-and-tls), the HTTP proxy and [encryption](api-settings.md)", restoreSettings},
 	{"s3.yaml", Input | Saved, "the endpoint and credentials for [off-site backups](../guides/off-site-backups.md)", restoreSettings},
 	{"*.yaml", setting, "settings for [runtimes](../guides/runtimes.md), the [node](node-settings.md) and the [API server](api-settings.md)", restoreSettings},

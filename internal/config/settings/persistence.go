@@ -19,6 +19,8 @@ const (
 	Start Way = iota
 	// Copy is --from, for the template's.
 	Copy
+	// CopyOfBackup is --from with a backup, whose flags may name the files of another host.
+	CopyOfBackup
 	// Restore is for those in a backup of a cluster that the data directory does not hold.
 	Restore
 )
@@ -29,6 +31,8 @@ func (w Way) takes(s Setting) bool {
 	switch w {
 	case Copy:
 		return s.Traits&Inherited != 0
+	case CopyOfBackup:
+		return Copy.takes(s) && Restore.takes(s)
 	case Restore:
 		sharesFiles := (s.value.isPath != nil || s.value.mapParts != nil) && s.Name != VolumesDirKey
 		return s.Traits&Portable != 0 || s.Traits&Protected != 0 && !sharesFiles

@@ -22,6 +22,17 @@ func savedFlags(l layout.Layout) settings.Values {
 	return saved.Masked()
 }
 
+// FlagsIn returns the flags of the backup in a file, without checking the rest of it.
+func FlagsIn(path string) (settings.Values, error) {
+	f, err := trust.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := readInfo(f)
+	return info.Flags, err
+}
+
 func isOffsiteFlag(name string) bool { return strings.HasPrefix(name, "backup-") }
 
 // stageS3File prefers the credentials that the host has, or that the user has just given, to the backup's, which may have
