@@ -39,7 +39,7 @@ func (s *system) readSettings() (err error) {
 	}
 	s.node.criSocket, s.node.cni = s.cluster.Runtime, s.cluster.CNI
 
-	paths, err := host.OpenPaths(s.config, s.cluster, datadir.IsDefault(s.layout.Data))
+	paths, err := host.OpenPaths(s.config, s.cluster, datadir.NameOf(s.layout.Data) == datadir.DefaultName, s.hasPrivateData)
 	s.node.settings.PrivateHostPaths = paths.Private(s.config.Node.PrivateHostPaths)
 	s.node.guest = paths == host.OwnPaths && s.node.settings.PrivateHostPaths
 	return err

@@ -32,6 +32,9 @@ const (
 // Private reports whether a node has its own root filesystem, given the value of --private-host-paths.
 func (p Paths) Private(setting *bool) bool { return ptr.Deref(setting, p == OwnPaths) }
 
+// deferred follows OwnPaths in the file of a default cluster that has them only because an ephemeral cluster had the host's.
+const deferred = " deferred"
+
 // pathsFile is in the directory for this host's state, so a copy, or a cluster that is restored elsewhere, chooses again.
 func pathsFile(l layout.Layout) string { return filepath.Join(l.Node(), "paths") }
 
@@ -40,11 +43,18 @@ func PathsOf(l layout.Layout) (Paths, error) {
 	text, err := os.ReadFile(pathsFile(l))
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
-		return Paths(strings.TrimSpace(string(text))), err
+		return Paths(strings.TrimSuffix(strings.TrimSpace(string(text)), deferred)), err
 	case fspath.Exists(l.Journal()): // a release without the file has started it
 		return HostsPaths, nil
 	}
 	return "", nil
+}
+
+// choosesAgain reports whether a node's choice is deferred, and a new one would hide nothing from its pods: none is running,
+// and none has stored data in its private paths.
+func choosesAgain(l layout.Layout, hasData func() bool) bool {
+	text, _ := os.ReadFile(pathsFile(l)) // PathsOf has read it
+	return strings.Contains(string(text), deferred) && !fspath.Exists(l.KeeperSocket()) && !hasData()
 }
 
 // SetPaths makes the choice for a node that has not started yet.
@@ -99,13 +109,13 @@ func choosePaths(f nodeFacts) Paths {
 }
 
 // OpenPaths returns the Paths of a node that is starting, and chooses those of a new one. isDefault is set for the node of
-// the caller's default cluster.
-func OpenPaths(c config.Config, saved config.Cluster, isDefault bool) (Paths, error) {
-	return openPaths(clustersDir, c, saved, isDefault)
+// the caller's default cluster. hasData reports whether the node's private paths have users' data.
+func OpenPaths(c config.Config, saved config.Cluster, isDefault bool, hasData func() bool) (Paths, error) {
+	return openPaths(clustersDir, c, saved, isDefault, hasData)
 }
 
-func openPaths(list string, c config.Config, saved config.Cluster, isDefault bool) (Paths, error) {
-	if paths, err := PathsOf(c.Layout); paths != "" || err != nil {
+func openPaths(list string, c config.Config, saved config.Cluster, isDefault bool, hasData func() bool) (Paths, error) {
+	if paths, err := PathsOf(c.Layout); err != nil || paths != "" && !choosesAgain(c.Layout, hasData) {
 		return paths, err
 	}
 
@@ -125,6 +135,13 @@ func openPaths(list string, c config.Config, saved config.Cluster, isDefault boo
 		facts.taken = isLaterRootless || hasKubelet || slices.ContainsFunc(listed(list), usesHostsPaths)
 	}
 	paths := choosePaths(facts)
+
+	isEphemeralHolder := func(dir string) bool {
+		return usesHostsPaths(dir) && PlanOf(layout.Layout{Data: dir}).Lifetime == plan.Ephemeral
+	}
+	if paths == OwnPaths && isDefault && !facts.nested && slices.ContainsFunc(listed(list), isEphemeralHolder) {
+		return paths, SetPaths(c.Layout, paths+deferred)
+	}
 	return paths, SetPaths(c.Layout, paths)
 }
 

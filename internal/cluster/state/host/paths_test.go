@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/plan"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // newListedNode returns the configuration of a node that has never started.
@@ -45,7 +47,7 @@ func TestANodeKeepsItsPaths(t *testing.T) {
 	list := t.TempDir()
 	expect := func(what string, c config.Config, want Paths) {
 		t.Helper()
-		if got, err := openPaths(list, c, config.Cluster{}, false); err != nil || got != want {
+		if got, err := openPaths(list, c, config.Cluster{}, false, nil); err != nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q", what, got, err, want)
 		}
 	}
@@ -92,4 +94,25 @@ func TestARestoredNodeGetsTheHostsPathsOnceTheOriginalIsGone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestTheDefaultClusterChoosesAgainAfterAnEphemeralOne(t *testing.T) {
+	list := t.TempDir()
+	ephemeral, usual := newListedNode(t, list, plan.Host), newListedNode(t, list, plan.Host)
+	err := errors.Join(SetPaths(ephemeral.Layout, HostsPaths), StorePlan(ephemeral.Layout, plan.Plan{Lifetime: plan.Ephemeral}))
+	keeper, stored := usual.Layout.KeeperSocket(), filepath.Join(usual.Layout.HostPaths(), "data")
+	expect := func(when string, change error, want Paths) {
+		t.Helper()
+		got, err := openPaths(list, usual, config.Cluster{}, true, func() bool { return fspath.Exists(stored) })
+		if err := errors.Join(change, err); err != nil || got != want {
+			t.Fatalf("%s: got %q, %v; want %q", when, got, err, want)
+		}
+	}
+
+	expect("at its first start", err, OwnPaths)
+	expect("while the ephemeral cluster runs", nil, OwnPaths)
+	expect("while its pods run", errors.Join(os.RemoveAll(ephemeral.Layout.Data), os.WriteFile(keeper, nil, 0o600)), OwnPaths)
+	err = errors.Join(os.Remove(keeper), os.Mkdir(filepath.Dir(stored), 0o700), os.WriteFile(stored, []byte("x"), 0o600))
+	expect("while it has data", err, OwnPaths)
+	expect("after that", os.Remove(stored), HostsPaths)
 }
