@@ -59,7 +59,7 @@ func (t *Tree) runWithCluster(cmd *cobra.Command, args []string) error {
 	if len(contexts) == 0 || contexts[0].DataDir == "" {
 		return errors.New("`proa up` has printed no kubeconfig")
 	}
-	defer deleteCluster(cmd, contexts[0].DataDir)
+	defer t.deleteCluster(cmd, contexts[0].DataDir)
 
 	child := exec.Command(args[0], args[1:]...)
 	child.Env = append(os.Environ(), "KUBECONFIG="+file, target.NameEnv+"=")
@@ -79,14 +79,24 @@ func removeAfterExit(dir string) (remove func()) {
 }
 
 // deleteCluster returns once an ephemeral cluster is gone. After a failure, it goes when this process exits.
-func deleteCluster(cmd *cobra.Command, dataDir string) {
-	selection := "--" + DataDirFlag + "=" + dataDir
-	if container, _, found := strings.Cut(dataDir, ":"); found && !filepath.IsAbs(dataDir) {
-		selection = "--" + NameFlag + "=" + strings.TrimPrefix(container, "proa-")
+func (t *Tree) deleteCluster(cmd *cobra.Command, dataDir string) {
+	cmd.SetContext(context.WithoutCancel(cmd.Context()))
+	clusters := t.Clusters(cmd)
+	i := slices.IndexFunc(clusters, func(c target.Cluster) bool { return c.DataDir == dataDir })
+	if i < 0 { // the command has deleted it
+		return
 	}
-	if err := runSelf(context.WithoutCancel(cmd.Context()), cmd, io.Discard, "down", selection); err != nil {
+	if err := runSelf(cmd.Context(), cmd, io.Discard, append([]string{"down"}, selectionOf(clusters[i])...)...); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the cluster may take a moment longer to be deleted")
 	}
+}
+
+// selectionOf returns the flags that select a cluster, whatever the environment names.
+func selectionOf(c target.Cluster) []string {
+	if c.Driver == "" {
+		return []string{"--" + DataDirFlag + "=" + c.DataDir}
+	}
+	return []string{"--" + NameFlag + "=" + c.Name, "--driver=" + c.Driver}
 }
 
 // runSelf runs a command of proa, which prints its own errors.

@@ -96,6 +96,8 @@ func files(d desk) {
 }
 
 func ephemeral(d desk) {
+	d.Expect(`proa-tmp-\w+ +Ready.*code 7\n$`, `proa up --ephemeral -- sh -c 'proa kubectl get nodes; exit 7' || echo code $?
+		docker ps >running; fails grep proa-tmp running`)
 	d.Expect(`stops when process.*tmp-\w+ +running +ephemeral.*node +proa-tmp`,
 		"proa up --ephemeral >tmp; export KUBECONFIG=tmp; proa list; proa status; true")
 	d.Must("gone() { ! { docker ps --all; ls .config/proa/containers; } | grep -q tmp-; }; eventually gone")
