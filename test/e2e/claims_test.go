@@ -84,7 +84,7 @@ func (d *deviceDriver) preparedClaims() int {
 // releases it on deletion.
 func TestResourceClaims(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := aloneAsHost(t)
 	d := &deviceDriver{s: s, name: s.namespace + ".example.com", prepared: map[types.UID]bool{}}
 	nodes, err := s.client.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
 	if err != nil {

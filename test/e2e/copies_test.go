@@ -24,18 +24,22 @@ func TestCopyWithItsTemplatesRangesMoves(t *testing.T) {
 
 	// A copy keeps the ranges of a template that the host does not list, as it did in earlier releases.
 	l.Must(`proa down --name base; mv /var/lib/proa-clusters/* .
-		for name in stopped running; do
+		for name in stopped served running; do
 			proa up --name $name --from base; grep -F 10.42.0.0/16 /var/lib/proa.d/$name/cluster.json
 			k create configmap kept; proa kubeconfig --cluster $name >$name.kubeconfig
 			[ $name = running ] || { proa down --name $name; mv /var/lib/proa-clusters/* .; }
 		done
 		find . -maxdepth 1 -type l -exec mv -t /var/lib/proa-clusters {} +
-		for name in stopped running; do sed -i '/"ownRanges"/d; s/\("template": .*\),$/\1/' /var/lib/proa.d/$name/cluster.json; done`)
+		for name in stopped served running; do
+			sed -i '/"ownRanges"/d; s/\("template": .*\),$/\1/' /var/lib/proa.d/$name/cluster.json
+		done`)
 
 	l.Expect("gets its own now", "proa restart --name running")
 	l.Expect("gets its own now", "proa up --name stopped")
-	l.Must("proa up --name base; for name in base stopped running; do sign; done")
-	for _, name := range []string{"stopped", "running"} {
+	l.Expect("gets its own now", `proa server --name served >log 2>&1 & eventually proa status --name served; cat log
+		kill $!; wait; proa up --name served`)
+	l.Must("proa up --name base; for name in base stopped served running; do sign; done")
+	for _, name := range []string{"stopped", "served", "running"} {
 		l.Await("^("+name+"\n?){6}$", "name="+name+`
 			for ip in $(k get pods -o jsonpath={..podIP}); do curl -sfm 2 $ip; done
 			for ip in $(k get nodes -o 'jsonpath={..addresses[?(@.type=="InternalIP")].address}'); do curl -sfm 2 $ip:30080; done

@@ -48,7 +48,7 @@ spec:
 
 func TestDownStopsPodsGracefully(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := aloneAsHost(t)
 	s.proa(s.cluster, "node add worker-1")
 	out := t.TempDir()
 	log := func() string {
@@ -85,7 +85,7 @@ func TestDownStopsPodsGracefully(t *testing.T) {
 
 func TestTheWaitForPodsCanBeShortened(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := aloneAsHost(t)
 	s.proa(s.cluster, "node add worker-1")
 	stubborn := func(name, node string) {
 		manifest := busybox(name, "sleep 3600", "  nodeName: "+node)
@@ -110,7 +110,7 @@ func TestTheWaitForPodsCanBeShortened(t *testing.T) {
 // A pod that exits with 0 on its stop signal has not completed its work, even if nothing cleans up after it.
 func TestKilledDownStillStopsTheCluster(t *testing.T) {
 	t.Parallel()
-	s, out := alone(t), t.TempDir()
+	s, out := aloneAsHost(t), t.TempDir()
 	script := "trap 'until [ -e /out/go ]; do sleep 0.1; done; exit 0' TERM; sleep 3600 & wait"
 	manifest := busybox("job", script, "  restartPolicy: OnFailure\n  volumes: [{name: out, hostPath: {path: "+out+"}}]")
 	manifest += "    volumeMounts: [{name: out, mountPath: /out}]\n"

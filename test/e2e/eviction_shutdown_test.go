@@ -83,7 +83,7 @@ evictionPressureTransitionPeriod: 1s
 // Critical pods are terminated last, within the time reserved for them.
 func TestNodeShutdown(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := aloneAsHost(t)
 	volume := "  volumes: [{name: v, hostPath: {path: " + t.TempDir() + "}}]"
 	ends := func(name, code, more string) string {
 		script := "trap 'echo " + name + " >> /v/order; sleep 1; exit " + code + "' TERM; while :; do sleep 0.05; done"

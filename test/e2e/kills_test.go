@@ -18,6 +18,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/test/lib/cluster"
 	"github.com/proa-project/proa/test/lib/harness"
 )
 
@@ -57,7 +58,7 @@ func (g *slowly) serve(next http.Handler) http.Handler {
 // instance may run twice or leak, no exit code may be lost, and every pod must continue unaffected.
 func TestKillsInEveryPhase(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := newCluster(t, cluster.HostsPaths)
 	target, err := url.Parse("http://" + registry.Host)
 	if err != nil {
 		t.Fatal(err)

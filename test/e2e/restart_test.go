@@ -27,6 +27,12 @@ func alone(t *testing.T, settings ...string) *session {
 	return onCluster(t, c)
 }
 
+// aloneAsHost is like alone, but the pods have the host's paths, and so can share files with the test.
+func aloneAsHost(t *testing.T) *session {
+	t.Helper()
+	return onCluster(t, newCluster(t, cluster.HostsPaths))
+}
+
 // onCluster is a session on a cluster that runs for the test.
 func onCluster(t *testing.T, c *cluster.Cluster) *session {
 	t.Helper()

@@ -47,6 +47,7 @@ var tutorialSteps = []struct{ script, want string }{
 	{"proa node stop extra --grace 1s; proa node start extra; eventually kubectl exec added -- true", ``},
 	{"proa node remove extra 2>&1 || true; proa node remove extra --name dev", `add --name dev, or --name default`},
 	{"proa pod-cidr add 10.200.0.0/16; proa pod-cidr list", `10\.200\.0\.0/16`},
+	{"proa volume ls -o json", `^\{`},
 	{"fails proa token create", `could not reach this cluster's local nodes`},
 
 	{"fails proa kubeconfig --name dev; fails proa image import busybox.tar --name default", `--cluster dev.*\n.*--cluster default`},

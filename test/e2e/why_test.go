@@ -87,7 +87,7 @@ spec:
 
 func TestWhyReportsCause(t *testing.T) {
 	t.Parallel()
-	w := &whyCorpus{session: alone(t)}
+	w := &whyCorpus{session: aloneAsHost(t)}
 	w.proa(w.cluster, "why", "No problems found in the cluster.")
 	w.load()
 	w.awaitAll("the first finding", func(c whyCase) ([]finding.Finding, bool) {

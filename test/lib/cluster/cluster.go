@@ -54,6 +54,9 @@ type Cluster struct {
 	ImageCache string
 }
 
+// HostsPaths is the flag for a cluster whose pods share files with the test, although it may not be the host's first.
+const HostsPaths = "--private-host-paths=false"
+
 // New chooses a data directory under dir and a free port. It starts nothing.
 func New(dir string) (*Cluster, error) {
 	binary, err := Binary()
@@ -66,8 +69,7 @@ func New(dir string) (*Cluster, error) {
 	}
 	c := &Cluster{Binary: binary, Data: filepath.Join(dir, "data"), Port: port, Manifests: filepath.Join(dir, "manifests")}
 	c.ImageCache = filepath.Join(dir, "image-cache")
-	// It stands for the first cluster of a host, whose pods share files with the test.
-	c.Args = []string{"--pod-manifest-path", c.Manifests, "--private-host-paths=false"}
+	c.Args = []string{"--pod-manifest-path", c.Manifests}
 	return c, os.MkdirAll(c.Manifests, 0o755)
 }
 

@@ -2,6 +2,9 @@ package harness
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +13,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 	"github.com/proa-project/proa/internal/sys/hosttest"
 	"github.com/proa-project/proa/internal/sys/waittest"
 	"github.com/proa-project/proa/test/lib/cluster"
@@ -106,6 +110,22 @@ func (s Shell) ShareImage(file, tag string, build func() (*imagetest.Built, erro
 	archive, err := os.ReadFile(Archive(s, tag, build))
 	s.Check(err)
 	s.Share(file, string(archive))
+}
+
+// ServeBusybox starts a registry that has busybox as app:1, at an address of the host.
+func (s Shell) ServeBusybox(address string) http.Handler {
+	s.Helper()
+	busybox, err := imagetest.Busybox()
+	s.Check(err)
+	registry := registrytest.Start(s, registrytest.Options{})
+	registry.Push(s, "app:1", busybox)
+
+	listener, err := s.Host.Listen(address)
+	s.Check(err)
+	server := &http.Server{Handler: httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry.Host})}
+	s.Cleanup(func() { s.Check(server.Close()) })
+	go func() { _ = server.Serve(listener) }() // until Close
+	return server.Handler
 }
 
 // Try runs a script until its first error, and returns its output.

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
-	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 	"github.com/proa-project/proa/test/lib/cluster"
 	"github.com/proa-project/proa/test/lib/harness"
 )
@@ -63,23 +60,17 @@ func newSite(t *testing.T, way plan.Way) site {
 // has a private CA; and behind-proxy.test, which only $proxy reaches. It returns the line that sets those variables.
 func (s site) serveImages() string {
 	s.ShareImage("busybox.tar", "loaded.test/busybox:1", imagetest.Busybox)
-	busybox, err := imagetest.Busybox()
-	s.Check(err)
-
-	registry := registrytest.Start(s, registrytest.Options{})
-	registry.Push(s, "app:1", busybox)
-	server := &http.Server{Handler: httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry.Host})}
+	server := &http.Server{Handler: s.ServeBusybox("127.0.0.1:5001")}
 	s.Cleanup(func() { s.Check(server.Close()) })
 
-	local, localErr := s.Host.Listen("127.0.0.1:5001")
 	private, privateErr := s.Lab.Listen()
 	proxy, proxyErr := s.Lab.Listen()
-	s.Check(cmp.Or(localErr, privateErr, proxyErr))
+	s.Check(cmp.Or(privateErr, proxyErr))
 	chain, key, err := cert.GenerateSelfSignedCertKey(private.Addr().(*net.TCPAddr).IP.String(), nil, nil)
 	s.Check(err)
 	pair, err := tls.X509KeyPair(chain, key)
 	s.Check(err)
-	for _, listener := range []net.Listener{local, proxy, tls.NewListener(private, &tls.Config{Certificates: []tls.Certificate{pair}})} {
+	for _, listener := range []net.Listener{proxy, tls.NewListener(private, &tls.Config{Certificates: []tls.Certificate{pair}})} {
 		go func() { _ = server.Serve(listener) }() // until Close
 	}
 

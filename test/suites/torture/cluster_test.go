@@ -57,7 +57,7 @@ type victim struct {
 // newCluster returns a cluster that is not started yet. Each prepare function is called with its data directory.
 func newCluster(t *testing.T, prepare ...func(t *testing.T, dir string)) *cluster.Cluster {
 	t.Helper()
-	c := harness.NewCluster(t)
+	c := harness.NewCluster(t, cluster.HostsPaths)
 	for _, p := range prepare {
 		c.ImageCache = filepath.Join(c.Data, "images", "cache") // on the disk that fails
 		p(t, c.Data)

@@ -96,7 +96,7 @@ func newLab(t *testing.T) *lab {
 		_, err = registry.Upload("library/"+name, image)
 		must(t, err)
 	}
-	c := harness.NewCluster(t, "--node-name", "lab", "--addons", "ingress", "--localhost-ports=false")
+	c := harness.NewCluster(t, "--node-name", "lab", "--addons", "ingress", "--localhost-ports=false", cluster.HostsPaths)
 	must(t, c.UseMirror(registry.Host))
 	harness.Start(t, c)
 	_, err = c.Apply(t.Context(), visitor)
