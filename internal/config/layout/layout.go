@@ -199,6 +199,9 @@ func (l Layout) KeeperLog() string     { return filepath.Join(l.Data, "log", "ke
 func (l Layout) Transient() string { return filepath.Join(l.Node(), "transient") }
 func (l Layout) Network() string   { return filepath.Join(l.Transient(), "network") }
 
+// PolicySubjects has the pods that NetworkPolicies selected when the node last knew them.
+func (l Layout) PolicySubjects() string { return filepath.Join(l.Node(), "policy-subjects.json") }
+
 // DNSSnapshot has the records from which DNS responds while the server is down.
 func (l Layout) DNSSnapshot() string { return filepath.Join(l.Transient(), "dns", "snapshot.json") }
 

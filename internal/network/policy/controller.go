@@ -28,7 +28,7 @@ type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config configures a Controller. All fields but Drops are required.
+// Config configures a Controller. All fields but Drops and SubjectsFile are required.
 type Config struct {
 	ClusterID string
 	Node      string
@@ -39,14 +39,17 @@ type Config struct {
 	Drops     nft.Log
 	Recorder  record.EventRecorder
 	Log       *slog.Logger
+	// SubjectsFile keeps across reboots which pods the policies select, so that static pods know whether to wait for them.
+	SubjectsFile string
 }
 
 // Controller keeps the nftables table in sync with the NetworkPolicies.
 type Controller struct {
-	config  Config
-	synced  []cache.DoneChecker
-	changed chan struct{}
-	ready   chan struct{} // closed once the first table is applied
+	config   Config
+	synced   []cache.DoneChecker
+	changed  chan struct{}
+	ready    chan struct{} // closed once the first table is applied
+	subjects *subjects
 
 	mu       sync.Mutex            // guards models and attached, and serializes calls to Filter
 	models   []*Model              // one per IP family
@@ -59,6 +62,7 @@ func New(c Config) (*Controller, error) {
 		return nil, errors.New("networkpolicy: all fields of Config are required")
 	}
 	p := &Controller{config: c, changed: make(chan struct{}, 1), ready: make(chan struct{}), attached: map[string]Attachment{}}
+	p.subjects = loadSubjects(c.SubjectsFile)
 	for _, dns := range c.DNS {
 		family := nft.FamilyOf(dns.Addr)
 		m := NewModel(nft.TableID{Family: family.Table, Name: "proa-policy-" + c.ClusterID}, family, dns)
@@ -141,6 +145,7 @@ func (p *Controller) setNamespace(o *v1.Namespace, exists bool) {
 // setPolicy adds, updates or removes a NetworkPolicy. It compiles the policy before taking the lock, so that a large
 // policy does not delay the start of pods.
 func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
+	p.subjects.set(o, exists)
 	compiled := make([]*policy, len(p.models))
 	var failure error
 	for i, m := range p.models {
@@ -180,6 +185,9 @@ func (p *Controller) Run(ctx context.Context) error {
 		if first {
 			close(p.ready)
 		}
+		if err := p.subjects.save(); err != nil {
+			p.config.Log.Warn("Failed to save which pods the network policies select", "err", err)
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -209,7 +217,7 @@ type Attachment struct {
 	Namespace string
 	Name      string
 	Labels    map[string]string
-	Static    bool // static pod, which must be able to start before the informers sync
+	Static    bool // static pod, which may start before the informers sync
 	Addrs     []netip.Addr
 }
 
@@ -222,13 +230,14 @@ func (p *Controller) Restore(all []Attachment) {
 	}
 }
 
-// Attach applies the policies to a pod before it sends its first packet.
+// Attach applies the policies to a pod before it sends its first packet. It waits until they are known, unless the pod is
+// static and none of the last known ones selects it.
 func (p *Controller) Attach(ctx context.Context, a Attachment) error {
-	if !a.Static {
+	if !a.Static || p.subjects.selected(a) {
 		select {
 		case <-p.ready:
 		case <-ctx.Done():
-			return fmt.Errorf("network policies of pod %s/%s: %w", a.Namespace, a.Name, ctx.Err())
+			return fmt.Errorf("wait for the network policies of pod %s/%s from the API server: %w", a.Namespace, a.Name, ctx.Err())
 		}
 	}
 	p.mu.Lock()

@@ -3,10 +3,13 @@
 package policy
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -122,4 +125,54 @@ func TestPoliciesBeyondTheBudgetOfTheirNamespaceAllowNothing(t *testing.T) {
 	if !serverIsIsolated(t, c, filter) || len(filter.Chains[last].Rules) == 0 {
 		t.Error("the last policy stays rejected although it fits now")
 	}
+}
+
+func TestAfterARebootAStaticPodWaitsForThePoliciesThatSelectedIt(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "subjects.json")
+	boot := func() *Controller {
+		running, _, _ := testController(t)
+		running.config.SubjectsFile = file
+		c, err := New(running.config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	expect := func(when, namespace, app string, starts bool) {
+		t.Helper()
+		pod := server
+		pod.Static, pod.Namespace, pod.Labels = true, namespace, map[string]string{"app": app}
+		if err := boot().Attach(cancelled, pod); (err == nil) != starts {
+			t.Errorf("%s: a pod of %s in %s gets the error %v, want it to start: %t", when, app, namespace, err, starts)
+		}
+	}
+	remember := func(policies ...*networking.NetworkPolicy) {
+		t.Helper()
+		c := boot()
+		for _, o := range policies {
+			c.setPolicy(o, true)
+		}
+		if err := c.subjects.save(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	expect("on a new node", "shop", "db", true)
+	closed := policyWith()
+	closed.Spec.PodSelector = metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}
+	remember(closed)
+	expect("with a policy", "shop", "db", false)
+	expect("with a policy", "shop", "web", true)
+	expect("with a policy", "other", "db", true)
+	remember()
+	expect("after its deletion", "shop", "db", true)
+
+	if err := os.WriteFile(file, []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect("with a corrupt file", "other", "web", false)
+	remember()
+	expect("after the next sync", "other", "web", true)
 }
