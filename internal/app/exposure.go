@@ -46,6 +46,31 @@ func (s *system) addExposure(st *control.Status) {
 		st.Exposed = append(st.Exposed, control.ExposedPort(p))
 	}
 	st.Exposed = control.SortExposed(st.Exposed)
+	if err := s.judgeHostSockets(st.Exposed); err != nil {
+		st.ExposureWarning = cmp.Or(st.ExposureWarning, "cannot read the host's firewall: "+err.Error())
+	}
+}
+
+// judgeHostSockets adds what the host's firewalls do with the ports of an isolated cluster, which are sockets on the host.
+func (s *system) judgeHostSockets(exposed []control.ExposedPort) error {
+	if s.config.Plan.Placement == plan.UserNamespace {
+		for i := range exposed {
+			exposed[i].Reason = "a rootless cluster cannot read its rules"
+		}
+	}
+	if len(exposed) == 0 || s.enclave == nil || s.config.Plan.Placement != plan.Namespaces {
+		return nil
+	}
+	ports := make([]nodenet.Port, len(exposed))
+	for i, p := range exposed {
+		ports[i] = nodenet.Port(p)
+	}
+
+	err := s.enclave.OnHost(func() error { return nodenet.JudgeSockets(ports) })
+	for i, p := range ports {
+		exposed[i] = control.ExposedPort(p)
+	}
+	return err
 }
 
 func (s *system) exposureWarning(public bool) error {

@@ -24,14 +24,29 @@ func exposureLines(s control.Status) [][2]string {
 
 	lines := [][2]string{{"balancers", scope}, {"routed", routed}, {"firewalls", s.HostFirewalls}}
 	for _, p := range s.Exposed {
-		line := [2]string{"exposed", fmt.Sprintf("%s (%s)", p, p.Purpose)}
-		if p.Firewall != "" {
-			line = [2]string{"blocked", fmt.Sprintf("%s by the firewall (%s); to open it, run `sudo %s`", line[1], p.Firewall, p.Remedy)}
-		}
-		lines = append(lines, line)
+		lines = append(lines, portLine(p))
 	}
 	for _, port := range s.Metrics {
 		lines = append(lines, [2]string{"metrics", port})
 	}
 	return append(lines, [2]string{"warning", s.ExposureWarning})
+}
+
+func portLine(p control.ExposedPort) [2]string {
+	text := fmt.Sprintf("%s (%s)", p, p.Purpose)
+	if p.Firewall == "" {
+		if p.Reason != "" {
+			text += ", but the firewall may block it: " + p.Reason
+		}
+		return [2]string{"exposed", text}
+	}
+
+	text += " by the firewall (" + p.Firewall + ")"
+	if p.Reason != "" {
+		text += ", because " + p.Reason
+	}
+	if p.Remedy != "" {
+		text += "; to open it, run `sudo " + strings.ReplaceAll(p.Remedy, " && ", " && sudo ") + "`"
+	}
+	return [2]string{"blocked", text}
 }

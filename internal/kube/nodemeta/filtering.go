@@ -38,8 +38,9 @@ type BlockedPort struct {
 	Address   netip.Addr  `json:"address,omitzero"` // the zero value means all addresses of the host
 	Port      uint16      `json:"port"`
 	Protocol  v1.Protocol `json:"protocol"`
-	Firewall  string      `json:"firewall"` // ufw, firewalld, or the table and chain
-	Remedy    string      `json:"remedy"`   // the command that opens the port, for root on the node's host
+	Firewall  string      `json:"firewall"`         // ufw, firewalld, or the table and chain
+	Remedy    string      `json:"remedy"`           // the commands that open the port, for root on the node's host; may be empty
+	Reason    string      `json:"reason,omitempty"` // a clause that names the rule or setting, unless it is the firewall's default
 }
 
 // JoinBlockedPorts returns the value of BlockedPorts.

@@ -1,9 +1,9 @@
-// Package portowner decides who gets the traffic to an address, protocol and port of a node. The Service rules, events,
-// `proa status` and `proa why` all read its result.
+// Package portowner decides who gets the traffic to an address, protocol and port of a node. The rules of Services and
+// host ports, the relays on localhost, events, `proa status` and `proa why` all read its result.
 //
-// Among claims that overlap, the first kind in Precedence wins, and within a kind the oldest. The kinds down to Process
-// are in upstream's order, in which translation rules hide sockets. The built-in load balancer comes last, because
-// nobody has chosen this node for it. The ports of the API server, the node API, etcd and the tunnels cannot be claimed.
+// Among claims that overlap, the first kind in Precedence wins, and within a kind the oldest. The cluster's own ports come
+// first. The kinds down to Process are in upstream's order, in which translation rules hide sockets. The built-in load
+// balancer and its relays come last, because nobody has chosen this node for them.
 package portowner
 
 import (
@@ -17,18 +17,35 @@ import (
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
-// Process is the kind of a listening socket.
-const Process nodemeta.PortKind = "host process"
+// The kinds of claims that are not a workload's port at the host's addresses.
+const (
+	// Reserved is the kind of the ports of the API server, the node API, etcd, the registry and the tunnels.
+	Reserved nodemeta.PortKind = "reserved port"
+	// Process is the kind of a listening socket.
+	Process nodemeta.PortKind = "host process"
+	// Relay is the kind of a load balancer's port on localhost.
+	Relay nodemeta.PortKind = "localhost port"
+)
 
 // Precedence lists all kinds of claims, the strongest first.
 var Precedence = []nodemeta.PortKind{
-	nodemeta.ExternalIP, nodemeta.NodePort, nodemeta.HostPort, nodemeta.HostNetwork, Process, nodemeta.LoadBalancer,
+	Reserved, nodemeta.ExternalIP, nodemeta.NodePort, nodemeta.HostPort, nodemeta.HostNetwork, Process, nodemeta.LoadBalancer, Relay,
+}
+
+// Reserve returns the claims of the cluster itself to ports, at all addresses.
+func Reserve(protocol v1.Protocol, ports ...uint16) (claims []Claim) {
+	for _, port := range ports {
+		for _, addr := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+			claims = append(claims, Claim{Kind: Reserved, Addr: addr, Protocol: protocol, Port: port})
+		}
+	}
+	return claims
 }
 
 // Claim is a wish for the traffic to a port.
 type Claim struct {
 	Kind nodemeta.PortKind `json:"kind"`
-	// Namespace, Name and Created, in Unix seconds, are those of the Service or pod. A Process has none.
+	// Namespace, Name and Created, in Unix seconds, are those of the Service or pod. Process and Reserved have none.
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name,omitempty"`
 	Created   int64  `json:"-"`
@@ -98,15 +115,15 @@ func rank(a, b Claim) int {
 }
 
 // compete reports whether two claims are for different parties. The node admits only one pod for a port, and a
-// hostNetwork pod's socket is a Process too.
+// hostNetwork pod's socket is a Process too. So is that of a reserved port, and the kernel decides between sockets.
 func compete(a, b Claim) bool {
 	switch {
 	case a.OfService() || b.OfService():
 		return a.OfService() != b.OfService() || a.Namespace != b.Namespace || a.Name != b.Name
-	case a.Kind == Process:
-		return b.Kind == nodemeta.HostPort
+	case a.Kind == nodemeta.HostPort:
+		return b.Kind == Process || b.Kind == Reserved
 	}
-	return a.Kind == nodemeta.HostPort && b.Kind == Process
+	return b.Kind == nodemeta.HostPort && (a.Kind == Process || a.Kind == Reserved)
 }
 
 // covers reports whether c asks for all the traffic of another claim.
@@ -124,7 +141,7 @@ func wildcard(a netip.Addr) netip.Addr {
 
 // OfService reports whether a Service has made the claim, rather than a pod or a process.
 func (c Claim) OfService() bool {
-	return c.Kind == nodemeta.ExternalIP || c.Kind == nodemeta.NodePort || c.Kind == nodemeta.LoadBalancer
+	return c.Kind == nodemeta.ExternalIP || c.Kind == nodemeta.NodePort || c.Kind == nodemeta.LoadBalancer || c.Kind == Relay
 }
 
 // IsTotal reports whether the loser gets none of the traffic that it has claimed.
@@ -146,13 +163,21 @@ func (c Conflict) String() string {
 		port += " at " + c.Owner.Addr.String()
 	}
 
-	switch {
-	case c.Loser.Kind == Process:
+	if c.Loser.Kind == Process {
 		return port + " hides a host process, by which that port is in use"
-	case c.Owner.Kind == Process:
-		return port + " is not served: the port is in use by a host process"
-	case c.Owner.Namespace != subject.Namespace:
-		return fmt.Sprintf("%s is not served: the port is in use by another namespace's %s", port, c.Owner.Kind)
 	}
-	return fmt.Sprintf("%s is not served: the port is in use by the %s of %s", port, c.Owner.Kind, c.Owner.Name)
+	return port + " is not served: " + c.Cause()
+}
+
+// Cause describes the owner to the users of a loser that is not a process.
+func (c Conflict) Cause() string {
+	switch {
+	case c.Owner.Kind == Reserved:
+		return "the port is reserved for the API server, the node API, etcd, the registry or the tunnels"
+	case c.Owner.Kind == Process:
+		return "the port is in use by a host process"
+	case c.Owner.Namespace != c.Loser.Namespace:
+		return fmt.Sprintf("the port is in use by another namespace's %s", c.Owner.Kind)
+	}
+	return fmt.Sprintf("the port is in use by the %s of %s", c.Owner.Kind, c.Owner.Name)
 }

@@ -14,14 +14,16 @@ import (
 )
 
 func claim(kind nodemeta.PortKind, name, addr string) Claim {
-	if kind == Process {
+	if kind == Process || kind == Reserved {
 		name = ""
 	}
 	return Claim{Kind: kind, Name: name, Addr: netip.MustParseAddr(addr), Protocol: v1.ProtocolTCP, Port: 80}
 }
 
 func TestOfAnyTwoKindsTheEarlierOwnsTheAddressesThatBothWant(t *testing.T) {
-	sameParty := [][2]nodemeta.PortKind{{nodemeta.HostPort, nodemeta.HostNetwork}, {nodemeta.HostNetwork, Process}}
+	sameParty := [][2]nodemeta.PortKind{
+		{nodemeta.HostPort, nodemeta.HostNetwork}, {nodemeta.HostNetwork, Process}, {Reserved, nodemeta.HostNetwork}, {Reserved, Process},
+	}
 	for i, strong := range Precedence {
 		for _, weak := range Precedence[i+1:] {
 			for _, c := range []struct {

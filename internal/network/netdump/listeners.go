@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -20,7 +21,13 @@ type Listener struct {
 }
 
 // Listeners returns the listeners of the current network namespace, except those on loopback.
-func Listeners() (all []Listener, err error) {
+func Listeners() ([]Listener, error) {
+	all, err := AllListeners()
+	return slices.DeleteFunc(all, func(l Listener) bool { return l.At.Addr().IsLoopback() }), err
+}
+
+// AllListeners is like Listeners, but includes those on loopback.
+func AllListeners() (all []Listener, err error) {
 	for _, kind := range []struct {
 		protocol      v1.Protocol
 		number, state uint8
@@ -31,7 +38,7 @@ func Listeners() (all []Listener, err error) {
 				return all, fmt.Errorf("list %s sockets: %w", kind.protocol, err)
 			}
 			for _, m := range messages {
-				if l, ok := parseSocket(m, kind.protocol); ok && !l.At.Addr().IsLoopback() {
+				if l, ok := parseSocket(m, kind.protocol); ok {
 					all = append(all, l)
 				}
 			}

@@ -9,8 +9,15 @@ const (
 	TunnelPeers = "peers"
 )
 
-// IsTunnelPort reports whether port is the UDP port of the VXLAN or WireGuard tunnel between nodes.
-func IsTunnelPort(port uint16) bool { return port == VXLANPort || port == WireGuardPort }
+// Names of the sets that package proxy fills, and for which host firewalls are opened.
+const (
+	// EndpointSockets has the address, protocol and port of Services' endpoints on this host, which other nodes must reach.
+	EndpointSockets = "endpoint_sockets"
+	// PublishedSockets has those that all hosts must reach.
+	PublishedSockets = "published_sockets"
+	// OtherNodes has the InternalIPs of other hosts. Unlike TunnelPeers, it has them in both families.
+	OtherNodes = "other_nodes"
+)
 
 // PodLinkPrefix returns the name prefix of a cluster's pod links. Link names are limited to 15 bytes.
 func PodLinkPrefix(clusterID string) string { return "p" + clusterID[:min(5, len(clusterID))] + "_" }

@@ -23,16 +23,21 @@ const (
 	// OutsideMark marks the cluster's traffic with other hosts, which those firewalls must accept unless an explicit rule
 	// drops it. CNI plugins, VPNs and administrators use the lower bits.
 	OutsideMark = 0x10000000
-	// ExposedMark marks another host's packets to a host port or a Service; only the first, if the endpoint is not a pod.
-	// OutsideMark cannot identify them, because a packet from another node inherits it from its VXLAN packet.
+	// ExposedMark marks another host's packets to a host port or a Service. OutsideMark cannot identify them, because a
+	// packet from another node inherits it from its VXLAN packet. If the endpoint is not a pod, the connection has it too.
 	ExposedMark = 0x20000000
 	// ExemptMark marks the first packet of a connection that a firewall's default does not apply to: the user has
 	// published its port, or the client is another node or one of the host's guests.
 	ExemptMark = 0x40000000
+	// EndpointMark marks the packets to a Service's endpoint in this host's network, such as a hostNetwork pod.
+	EndpointMark = 0x80000000
 )
 
-// InboundPriority is the priority in the forward hook at which clients' packets to published ports get their marks.
+// InboundPriority is the priority at which clients' packets to published ports get their marks. It precedes mangle.
 const InboundPriority = -152
+
+// OutputPriority is the priority at which the host's own packets get their marks. It follows DNAT.
+const OutputPriority = -99
 
 // ExemptChain returns a base chain for rules that set ExemptMark. As a NAT chain, it sees only the first packet of a
 // connection, and it precedes those that translate.
@@ -260,11 +265,29 @@ func ClearMark(bit uint32) Statement {
 func changeMark(bit, to uint32) []expr.Any {
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyMARK, Register: firstRegister},
-		&expr.Bitwise{
-			SourceRegister: firstRegister, DestRegister: firstRegister, Len: 4,
-			Mask: binaryutil.NativeEndian.PutUint32(^bit), Xor: binaryutil.NativeEndian.PutUint32(to),
-		},
+		replaceBits(bit, to),
 		&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: firstRegister},
+	}
+}
+
+// ConnectionMarked matches the packets of connections whose mark has the given bit set.
+func ConnectionMarked(bit uint32) Statement {
+	return Statement{fmt.Sprintf("ct mark & %#x != 0", bit), flags(&expr.Ct{Key: expr.CtKeyMARK, Register: firstRegister}, bit)}
+}
+
+// MarkConnection sets a bit of the connection's mark.
+func MarkConnection(bit uint32) Statement {
+	return Statement{fmt.Sprintf("ct mark set ct mark | %#x", bit), []expr.Any{
+		&expr.Ct{Key: expr.CtKeyMARK, Register: firstRegister},
+		replaceBits(bit, bit),
+		&expr.Ct{Key: expr.CtKeyMARK, SourceRegister: true, Register: firstRegister},
+	}}
+}
+
+func replaceBits(bits, with uint32) expr.Any {
+	return &expr.Bitwise{
+		SourceRegister: firstRegister, DestRegister: firstRegister, Len: 4,
+		Mask: binaryutil.NativeEndian.PutUint32(^bits), Xor: binaryutil.NativeEndian.PutUint32(with),
 	}
 }
 

@@ -22,12 +22,11 @@ import (
 
 // Port is a port of the node's network namespace.
 type Port struct {
-	Address  netip.Addr // zero or unspecified for all addresses
-	Port     uint16
-	Protocol string
-	Purpose  string // empty for a socket of this process
-	// Firewall names the host's firewall if that closes the port to all other hosts, and Remedy is the command that opens it.
-	Firewall, Remedy string
+	Address                  netip.Addr // zero or unspecified for all addresses
+	Port                     uint16
+	Protocol                 string
+	Purpose                  string // empty for a socket of this process
+	Firewall, Remedy, Reason string // as in firewall.Judgement
 }
 
 // workloadPort is a port that a Service or a pod declares.
@@ -36,6 +35,7 @@ type workloadPort struct {
 
 	families  []netip.Addr // without an Address, it is served in the families of these
 	published bool
+	socket    bool // it is not translated
 }
 
 // Exposed returns the cluster's ports at addresses other than its own, and whether load balancers are public. pods are
@@ -46,7 +46,7 @@ func (n *Network) Exposed(pods []*v1.Pod) (ports []Port, public bool, err error)
 	for _, w := range workloads {
 		if w.Kind != nodemeta.HostNetwork { // the sockets show which of these are in use
 			purpose := fmt.Sprintf("%s of %s/%s", w.Kind, w.Namespace, w.Name)
-			ports = append(ports, Port{w.Address, w.Port, string(w.Protocol), purpose, w.Firewall, w.Remedy})
+			ports = append(ports, Port{w.Address, w.Port, string(w.Protocol), purpose, w.Firewall, w.Remedy, w.Reason})
 		}
 	}
 
@@ -58,17 +58,8 @@ func (n *Network) Exposed(pods []*v1.Pod) (ports []Port, public bool, err error)
 	}
 
 	sockets, err := ListeningPorts(pods)
-	for _, p := range sockets {
-		at := workloadPort{BlockedPort: nodemeta.BlockedPort{Port: p.Port, Protocol: v1.Protocol(p.Protocol)}}
-		if !p.Address.IsUnspecified() {
-			at.Address = p.Address
-		} else if p.Address.Is4() { // an IPv6 socket may serve both families
-			at.families = []netip.Addr{p.Address}
-		}
-		block := host.block(at)
-		p.Firewall, p.Remedy = block.Firewall, block.Remedy
-		ports = append(ports, p)
-	}
+	host.judgeSockets(sockets, n.proxy.PublishedSockets())
+	ports = append(ports, sockets...)
 	return slices.DeleteFunc(ports, func(p Port) bool { return n.inCluster(p.Address) }), public, cmp.Or(err, hostErr)
 }
 
@@ -80,13 +71,14 @@ func (n *Network) workloadPorts(pods []*v1.Pod, host hostFirewalls) (ports []wor
 	conflicts := n.proxy.Conflicts()
 	ports = slices.DeleteFunc(ports, func(p workloadPort) bool { return p.isLost(conflicts) })
 
-	mapped := n.mappedPorts()
+	mapped, standIns := n.mappedPorts(), n.proxy.PublishedSockets()
 	for i := range ports {
 		p := &ports[i]
-		isMapped := mapped[proxy.ProtocolPort{Protocol: p.Protocol, Port: p.Port}]
-		p.published = p.published || (isMapped && p.Kind != nodemeta.HostNetwork)
-		block := host.block(*p)
-		p.Firewall, p.Remedy = block.Firewall, block.Remedy
+		at := proxy.ProtocolPort{Protocol: p.Protocol, Port: p.Port}
+		p.socket = p.Kind == nodemeta.HostNetwork
+		p.published = p.published || (mapped[at] && !p.socket) || (standIns[at] && p.socket)
+		j := host.judge(*p)
+		p.Firewall, p.Remedy, p.Reason = j.Firewall, j.Remedy, j.Reason
 	}
 
 	slices.SortFunc(ports, func(a, b workloadPort) int {

@@ -13,7 +13,6 @@ import (
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/portowner"
 	"github.com/proa-project/proa/internal/network/cni"
-	"github.com/proa-project/proa/internal/network/packetfilter/firewall"
 )
 
 // filteringPeriod is how often nodemeta.BlockedPorts, nodemeta.PolicyGap and portowner.Annotation are computed.
@@ -87,43 +86,4 @@ func (n *Network) blockedPorts(pods []*v1.Pod) (blocked []nodemeta.BlockedPort, 
 		}
 	}
 	return blocked, nil
-}
-
-// hostFirewalls has the input chains of the host's firewalls, and the ways by which other hosts get to them.
-type hostFirewalls struct {
-	inputs []firewall.Table
-	ways   []linkAddress
-}
-
-func (n *Network) readFirewalls() (hostFirewalls, error) {
-	inputs := n.Filter.Inputs()
-	if len(inputs) == 0 {
-		return hostFirewalls{}, nil
-	}
-	addrs, err := n.readLinkAddresses()
-	isInternal := func(a linkAddress) bool { return a.name == "lo" || guestLink.MatchString(a.name) }
-	return hostFirewalls{inputs, slices.DeleteFunc(addrs, isInternal)}, err
-}
-
-// block returns the firewall that closes a port, or the zero value if some other host may reach it.
-func (h hostFirewalls) block(p workloadPort) (block firewall.Block) {
-	for _, way := range h.ways {
-		to := way.Addr
-		if p.Address.IsValid() {
-			to = p.Address
-		} else if p.families != nil && !slices.ContainsFunc(p.families, func(a netip.Addr) bool { return a.Is4() == to.Is4() }) {
-			continue
-		}
-
-		found, blocked := firewall.Blocks(h.inputs, firewall.Attempt{
-			Link: way.name, LinkIndex: way.link, To: netip.AddrPortFrom(to, p.Port), Protocol: string(p.Protocol), Exempt: p.published,
-		})
-		if !blocked {
-			return firewall.Block{}
-		}
-		if block.Firewall == "" {
-			block = found
-		}
-	}
-	return block
 }

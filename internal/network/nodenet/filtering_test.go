@@ -28,7 +28,7 @@ func TestAPortIsBlockedOnlyIfNoOtherHostCanReachIt(t *testing.T) {
 		"on a host without an interface": {workloadPort{}, nil, false},
 	} {
 		c.port.BlockedPort = nodemeta.BlockedPort{Port: 30080, Protocol: "TCP"}
-		if got := (hostFirewalls{inputs, c.ways}).block(c.port); (got.Firewall != "") != c.blocked {
+		if got := (hostFirewalls{inputs, c.ways}).judge(c.port); (got.Firewall != "") != c.blocked {
 			t.Errorf("%s: got %+v, want it blocked: %v", name, got, c.blocked)
 		}
 	}

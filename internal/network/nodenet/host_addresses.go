@@ -52,6 +52,12 @@ func (n *Network) readLinkAddresses() ([]linkAddress, error) {
 	if n.cfg.Enclosed {
 		return nil, nil
 	}
+	addrs, err := linkAddresses()
+	return slices.DeleteFunc(addrs, func(a linkAddress) bool { return n.inCluster(a.Addr) }), err
+}
+
+// linkAddresses is like readLinkAddresses, for the calling thread's network namespace and no particular cluster.
+func linkAddresses() ([]linkAddress, error) {
 	all, err := netdump.Consistent(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, fmt.Errorf("list the host's addresses: %w", err)
@@ -63,7 +69,7 @@ func (n *Network) readLinkAddresses() ([]linkAddress, error) {
 		addr, _ := netip.AddrFromSlice(a.IP)
 		addr = addr.Unmap()
 		temporary := addr.Is6() && a.Flags&unix.IFA_F_TEMPORARY != 0
-		if !addr.IsGlobalUnicast() || temporary || n.inCluster(addr) {
+		if !addr.IsGlobalUnicast() || temporary {
 			continue
 		}
 

@@ -97,7 +97,7 @@ func Open(c Config) (n *Network, err error) {
 	n = &Network{cfg: c}
 	n.Filter, err = packetfilter.New(packetfilter.Config{
 		ClusterID: c.Layout.ID, LeaveFirewalls: c.Cluster.Network.LeaveFirewalls, CopyBans: true, Log: c.Log,
-		IPv6: len(nft.IPv6.Only(c.Cluster.Ranges.All())) > 0,
+		IPv6: len(nft.IPv6.Only(c.Cluster.Ranges.All())) > 0, NodeAddrs: c.Cluster.NodeAddrs(),
 	})
 	if err != nil {
 		return nil, err

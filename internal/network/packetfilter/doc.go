@@ -13,5 +13,6 @@
 // accept those marks are inserted into other firewalls, where package firewall places them. These rules have the
 // cluster's name as their comment, follow changes of the firewall, and are deleted by Remove. firewalld 2.2 and newer owns
 // its table exclusively, so it is configured through D-Bus instead (firewalld.go). Connections from other hosts to pods and
-// Services first pass a copy of those firewalls' input chains, so that their ports are as open as any other of the host.
+// Services first pass a copy of those firewalls' input chains, so that their ports are as open as any other of the host
+// (ADR 45).
 package packetfilter

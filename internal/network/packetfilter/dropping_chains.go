@@ -27,7 +27,7 @@ func DroppingChains(opened bool) ([]string, error) {
 	})
 	isSuspect := func(t nft.TableID, c *firewall.Chain) bool {
 		otherFamily := t.Family == nftables.TableFamilyARP || (t.Family == nftables.TableFamilyIPv6 && !ipv6)
-		accepts := opened && c.Filters() && c.Hook.Priority > *nftables.ChainPriorityMangle && seesPods(t, ipv6)
+		accepts := opened && c.Filters() && c.Hook.Priority > markPriority(c.Hook.Number) && seesPods(t, ipv6)
 		return c.Hook != nil && !isOurs(t.Name) && !otherFamily && !accepts
 	}
 	tables, err := firewall.Read(0, isSuspect)
@@ -42,4 +42,12 @@ func DroppingChains(opened bool) ([]string, error) {
 	}
 	slices.Sort(found)
 	return found, err
+}
+
+// markPriority returns the priority by which packets have their marks in a hook.
+func markPriority(hook nftables.ChainHook) nftables.ChainPriority {
+	if hook == *nftables.ChainHookOutput {
+		return nft.OutputPriority
+	}
+	return *nftables.ChainPriorityMangle
 }

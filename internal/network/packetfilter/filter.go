@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,7 +40,9 @@ type Config struct {
 	CopyBans bool
 	// IPv6 adjusts IPv6 firewalls even before the cluster has a table of that family.
 	IPv6 bool
-	Log  *slog.Logger
+	// NodeAddrs are the node's cluster addresses.
+	NodeAddrs []netip.Addr
+	Log       *slog.Logger
 }
 
 // Filter owns the nftables tables of a cluster. Its methods are safe for concurrent use.
@@ -57,7 +61,7 @@ type Filter struct {
 	copied   atomic.Pointer[inputs] // of the current bans
 	mustPoll atomic.Bool
 
-	peersChanged chan struct{} // signals that host firewalls need updating for new tunnel peers
+	peersChanged chan struct{} // signals that host firewalls need updating for a change of the openedSets
 	problem      atomic.Pointer[error]
 }
 
@@ -100,7 +104,7 @@ func (f *Filter) Apply(changes ...*nft.Change) error {
 			continue
 		}
 		changed = append(changed, t)
-		if len(added.Elements[nft.TunnelPeers])+len(removed.Elements[nft.TunnelPeers]) > 0 {
+		if slices.ContainsFunc(openedSets, func(set string) bool { return len(added.Elements[set])+len(removed.Elements[set]) > 0 }) {
 			pace.Wake(f.peersChanged)
 		}
 		if t.installed {

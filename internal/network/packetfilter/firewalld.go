@@ -2,6 +2,7 @@ package packetfilter
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/network/packetfilter/firewall"
@@ -35,6 +37,10 @@ type firewalld struct {
 
 // errNoFirewalld means that firewalld is not reachable on the system bus.
 var errNoFirewalld = errors.New("firewalld does not respond on the system D-Bus")
+
+// errStrictForwardPorts is for a setting that precedes all zones, and that only the administrator may change.
+var errStrictForwardPorts = errors.New("firewalld rejects all connections to Services, host ports and the cluster's DNS, because it " +
+	"has StrictForwardPorts=yes: set that to no in /etc/firewalld/firewalld.conf, and run `sudo firewall-cmd --reload`")
 
 func withFirewalld(clusterID string, do func(firewalld) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), firewalldTimeout)
@@ -60,15 +66,15 @@ func clusterLinks(clusterID string) []string {
 	return []string{nft.PodLinkPrefix(clusterID) + "*", nft.VXLANLink(clusterID), nft.WireGuardLink(clusterID)}
 }
 
-// open configures firewalld to accept pod traffic and tunnel traffic from these peers. A link that the administrator
-// has assigned to another zone stays there.
-func (d firewalld) open(peers []netip.Addr) error {
-	return errors.Join(d.moveLinks("", "zone.addInterface"), d.setPeers(peers))
+// open configures firewalld to accept pod traffic, and what the rich rules match. A link that the administrator has
+// assigned to another zone stays there.
+func (d firewalld) open(matches []string) error {
+	return errors.Join(d.moveLinks("", "zone.addInterface"), d.setRules(matches))
 }
 
-// close removes the cluster's interfaces and peer rules from firewalld.
+// close removes the cluster's interfaces and rich rules from firewalld.
 func (d firewalld) close() error {
-	return errors.Join(d.moveLinks(firewall.TrustedZone, "zone.removeInterface"), d.setPeers(nil))
+	return errors.Join(d.moveLinks(firewall.TrustedZone, "zone.removeInterface"), d.setRules(nil))
 }
 
 // moveLinks adds the cluster's interfaces to the trusted zone or removes them from it, depending on the D-Bus method.
@@ -88,9 +94,9 @@ func (d firewalld) moveLinks(from, method string) error {
 	return nil
 }
 
-// setPeers allows tunnel traffic from the peers in the default zone and in all active zones, because a peer may be
-// reached through any zone.
-func (d firewalld) setPeers(peers []netip.Addr) error {
+// setRules replaces the cluster's rich rules in the default zone and in all active zones, because a peer may be reached
+// through any zone.
+func (d firewalld) setRules(matches []string) error {
 	var fallback string
 	var active map[string]map[string][]string
 	if err := errors.Join(d.call("getDefaultZone").Store(&fallback), d.call("zone.getActiveZones").Store(&active)); err != nil {
@@ -98,26 +104,23 @@ func (d firewalld) setPeers(peers []netip.Addr) error {
 	}
 	delete(active, fallback)
 	for _, zone := range append(slices.Collect(maps.Keys(active)), fallback) {
-		if err := d.setPeersIn(zone, peers); err != nil {
+		if err := d.setRulesIn(zone, matches); err != nil {
 			return fmt.Errorf("rich rules of zone %s: %w", zone, err)
 		}
 	}
 	return nil
 }
 
-func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
+func (d firewalld) setRulesIn(zone string, matches []string) error {
 	// firewalld's rich rules cannot have comments, so a priority derived from the cluster ID marks the rules as ours.
 	// The priority is positive so that the administrator's rules take precedence.
 	prefix := fmt.Sprintf(`rule priority="%d" `, 10000+crc32.ChecksumIEEE([]byte(d.clusterID))%20000)
-	suffix := fmt.Sprintf(` port port="%d-%d" protocol="udp" accept`, nft.VXLANPort, nft.WireGuardPort)
+	const suffix = " accept"
 	missing := map[string]bool{}
-	for _, a := range peers {
-		family := "ipv6"
-		if a.Is4() {
-			family = "ipv4"
-		}
-		missing[fmt.Sprintf(`%sfamily="%s" source address="%s"%s`, prefix, family, a, suffix)] = true
+	for _, match := range matches {
+		missing[prefix+match+suffix] = true
 	}
+
 	var rules []string
 	if err := d.call("zone.getRichRules", zone).Store(&rules); err != nil {
 		return err
@@ -137,31 +140,90 @@ func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
 
 // openOwned allows pod traffic through a table that another process owns exclusively. Only firewalld is supported; for
 // other owners it returns an error with instructions.
-func (f *Filter) openOwned(table nft.TableID) error {
-	if table.Name != firewall.FirewalldTable {
+func (f *Filter) openOwned(table firewall.Table) error {
+	if table.ID.Name != firewall.FirewalldTable {
 		inside, outside := firewall.AcceptRules(f.config.ClusterID)
 		return fmt.Errorf("another process owns the nftables table %s, which may drop pod traffic: configure it to end its input, "+
 			"forward and output chains with `meta mark & %#x != 0 accept`, and start proa with --host-firewalls untouched",
-			table, inside.Mark|outside.Mark)
+			table.ID, inside.Mark|outside.Mark)
 	}
-	if err := withFirewalld(f.config.ClusterID, func(d firewalld) error { return d.open(f.tunnelPeers()) }); err != nil {
+	if err := withFirewalld(f.config.ClusterID, func(d firewalld) error { return d.open(f.richMatches()) }); err != nil {
 		return fmt.Errorf("firewalld rejects the packets of pods, and configuring it failed (%w): set NftablesTableOwner=no in /etc/firewalld/firewalld.conf and restart firewalld", err)
+	}
+	if table.RejectsTranslated() {
+		return errStrictForwardPorts
 	}
 	return nil
 }
 
-// tunnelPeers returns the host addresses of other nodes.
-func (f *Filter) tunnelPeers() (peers []netip.Addr) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, t := range f.tables {
-		for _, e := range t.Elements[nft.TunnelPeers] {
-			if a, ok := netip.AddrFromSlice([]byte(e.Key)); ok {
-				peers = append(peers, a)
+// openedSets are the sets from which richMatches is made.
+var openedSets = []string{nft.TunnelPeers, nft.OtherNodes, nft.EndpointSockets, nft.PublishedSockets}
+
+// richMatches returns what other firewalls accept in their input chains by nft.OutsideMark, in the syntax and order in
+// which firewalld lists rich rules. It may have duplicates.
+func (f *Filter) richMatches() (matches []string) {
+	family := func(a netip.Addr) string {
+		if a.Is4() {
+			return `family="ipv4"`
+		}
+		return `family="ipv6"`
+	}
+
+	for _, s := range f.sockets(nft.PublishedSockets) {
+		matches = append(matches, family(s.addr)+" "+s.match)
+	}
+	source := func(key string) string {
+		addr, _ := netip.AddrFromSlice([]byte(key))
+		return fmt.Sprintf(`%s source address="%s" `, family(addr), addr)
+	}
+	peers := f.keys(nft.TunnelPeers)
+	for _, key := range peers {
+		matches = append(matches, source(key)+fmt.Sprintf(`port port="%d-%d" protocol="udp"`, nft.VXLANPort, nft.WireGuardPort))
+	}
+
+	nodes := append(f.keys(nft.OtherNodes), peers...)
+	for _, s := range f.sockets(nft.EndpointSockets) {
+		for _, key := range nodes {
+			if len(key) == len(s.addr.AsSlice()) {
+				matches = append(matches, source(key)+s.match)
 			}
 		}
 	}
-	return peers
+	return matches
+}
+
+// socket is an element of nft.EndpointSockets or nft.PublishedSockets, with the part of a rich rule that matches it.
+type socket struct {
+	addr  netip.Addr
+	match string
+}
+
+var protocolNames = map[byte]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp", unix.IPPROTO_SCTP: "sctp"}
+
+// sockets returns the elements of a set, apart from those that are reached through the tunnels.
+func (f *Filter) sockets(set string) (all []socket) {
+	for _, key := range f.keys(set) {
+		size := len(key) - 8 // the protocol and the port are each padded to 4 bytes
+		addr, _ := netip.AddrFromSlice([]byte(key[:size]))
+		port := binary.BigEndian.Uint16([]byte(key[size+4:]))
+		if !slices.Contains(f.config.NodeAddrs, addr) {
+			match := fmt.Sprintf(`destination address="%s" port port="%d" protocol="%s"`, addr, port, protocolNames[key[size]])
+			all = append(all, socket{addr, match})
+		}
+	}
+	return all
+}
+
+// keys returns the elements of the sets with a name, in all tables.
+func (f *Filter) keys(set string) (keys []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, t := range f.tables {
+		for _, e := range t.Elements[set] {
+			keys = append(keys, e.Key)
+		}
+	}
+	return keys
 }
 
 // closeOwned removes the cluster's runtime settings from firewalld, once: later ones are the administrator's. It succeeds

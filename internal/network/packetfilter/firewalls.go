@@ -22,6 +22,19 @@ func seesPods(t nft.TableID, ipv6 bool) bool {
 	return inFamily && !isOurs(t.Name)
 }
 
+func isFirewall(t nft.TableID, c *firewall.Chain) bool { return c.Filters() && seesPods(t, true) }
+
+// ReadInputs is like Filter.Inputs, but reads the firewalls of the calling thread's network namespace now.
+func ReadInputs() ([]firewall.Table, error) {
+	tables, failed := firewall.Read(0, isFirewall)
+	for _, l := range legacyFilters {
+		t, err := l.read()
+		failed = errors.Join(failed, err)
+		tables = append(tables, t)
+	}
+	return new(firewall.Lists).Inputs(tables), failed
+}
+
 // syncFirewalls puts the cluster's accept rules in their places in other firewalls, or removes them with LeaveFirewalls.
 // It also updates the copy of those firewalls' bans. modified has the tables that may have changed since the last call, and
 // nil stands for all.
@@ -36,9 +49,7 @@ func (f *Filter) syncFirewalls(modified tableSet) error {
 	}
 
 	ipv6 := f.config.IPv6 || f.hasIPv6()
-	tables, err := firewall.Read(f.config.NetNS, func(t nft.TableID, c *firewall.Chain) bool {
-		return c.Filters() && seesPods(t, ipv6 || f.config.LeaveFirewalls)
-	})
+	tables, err := firewall.Read(f.config.NetNS, isFirewall)
 	if err != nil {
 		return err
 	}
@@ -52,11 +63,12 @@ func (f *Filter) syncFirewalls(modified tableSet) error {
 	owned := ownedTables(conn)
 	for _, t := range tables {
 		switch edits := t.Plan(f.config.ClusterID, !f.config.LeaveFirewalls); {
+		case !seesPods(t.ID, ipv6 || f.config.LeaveFirewalls): // it still guards the host's own sockets
 		case owned[t.ID] && f.config.LeaveFirewalls:
 			failed = append(failed, f.closeOwned(t.ID))
 		case len(edits) == 0:
 		case owned[t.ID]:
-			failed = append(failed, f.openOwned(t.ID))
+			failed = append(failed, f.openOwned(t))
 		default:
 			failed = append(failed, f.edit(t, edits))
 		}
@@ -114,7 +126,7 @@ func (f *Filter) compileCopy(id nft.TableID, family *nft.Family, in inputs) *nft
 	return result
 }
 
-// Inputs returns the input chains of other firewalls as of the last sync, for firewall.Blocks. It needs Config.CopyBans.
+// Inputs returns the input chains of other firewalls as of the last sync, for firewall.Judge. It needs Config.CopyBans.
 func (f *Filter) Inputs() []firewall.Table {
 	if in := f.copied.Load(); in != nil {
 		return in.tables

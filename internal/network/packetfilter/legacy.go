@@ -53,6 +53,18 @@ func (l legacyFilter) run(args ...string) (string, error) {
 	return string(out), nil
 }
 
+// read returns the filter table, which has no chains unless it is in use.
+func (l legacyFilter) read() (t firewall.Table, err error) {
+	if inUse, err := l.inUse(); err != nil || !inUse {
+		return t, err
+	}
+	listing, err := l.run("-S")
+	if err != nil {
+		return t, err
+	}
+	return firewall.ParseLegacy(l.family, listing), nil
+}
+
 // syncLegacy updates the cluster's rules in the legacy filter tables, and returns those that are in use. A table that
 // cannot be listed, for example while another program holds the lock, is returned as last seen, so that its bans stay.
 func (f *Filter) syncLegacy() (tables []firewall.Table, err error) {
@@ -88,12 +100,8 @@ const maxLegacyEdits = 100
 
 // sync applies the table's Plan. It lists the rules again after each edit, because their numbers change.
 func (l legacyFilter) sync(clusterID string, open bool) (t firewall.Table, err error) {
-	if inUse, err := l.inUse(); err != nil || !inUse {
-		return t, err
-	}
-
 	for range maxLegacyEdits {
-		listing, err := l.run("-S")
+		listed, err := l.read()
 		if errors.Is(err, errNoLegacyBinary) && !open {
 			return t, nil // without the binary, we cannot have installed any rules
 		}
@@ -101,7 +109,7 @@ func (l legacyFilter) sync(clusterID string, open bool) (t firewall.Table, err e
 			return t, err
 		}
 
-		t = firewall.ParseLegacy(l.family, listing)
+		t = listed
 		edits := t.Plan(clusterID, open)
 		if len(edits) == 0 {
 			return t, nil

@@ -25,11 +25,10 @@ func TestPodsAlongsideOtherFirewalls(t *testing.T) {
 		input      bool // it drops packets to the node itself
 	}{
 		{"docker", "docker.iptables", []string{"iptables-nft-restore"}, []string{"iptables-nft-save"}, false},
-		{"ufw", "ufw.iptables", []string{"iptables-nft-restore"}, []string{"iptables-nft-save"}, true},
-		{"firewalld", "firewalld.nft", []string{"nft", "-f", "-"}, []string{"nft", "list", "ruleset"}, true},
+		{"rules.v4", "policy-drop.iptables", []string{"iptables-nft-restore"}, []string{"iptables-nft-save"}, true},
 		{"nftables.conf", "policy-drop.nft", []string{"nft", "-f", "-"}, []string{"nft", "list", "ruleset"}, true},
 		{"docker on iptables-legacy", "docker.iptables", []string{"iptables-legacy-restore"}, []string{"iptables-legacy-save"}, false},
-		{"ufw on iptables-legacy", "ufw.iptables", []string{"iptables-legacy-restore"}, []string{"iptables-legacy-save"}, true},
+		{"legacy rules.v4", "policy-drop.iptables", []string{"iptables-legacy-restore"}, []string{"iptables-legacy-save"}, true},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			rules, err := os.ReadFile("testdata/" + f.file)

@@ -72,6 +72,7 @@ func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *n
 	chain("input", nftables.ChainHookInput, append(slices.Concat(t.acceptInside(pings), t.dropUnbound(f, vxlan, pings)), translated,
 		slices.Concat(vxlan, nft.Rule{nft.NotInSet(plaintextPeers, f.Saddr()), drop}),
 		nft.Rule{udp, ports, nft.InSet(tunnelPeers, f.Saddr()), accept},
+		nft.Rule{nft.Marked(nft.EndpointMark), nft.InSet(tunnelPeers, f.Saddr()), accept}, // a Service leads here from that node
 		slices.Concat(pings, nft.Rule{accept}))...)
 	chain("forward", nftables.ChainHookForward, translated, slices.Concat(vxlan, nft.Rule{nft.NotInSet(tunnelPeers, f.Saddr()), drop}))
 	fromPorts := nft.Sport.Between(tunnelPort, wireguardPort) // a NAT may have changed the peer's

@@ -1,6 +1,7 @@
 package podnet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,10 @@ import (
 	"strings"
 	"sync"
 
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/portowner"
 	"github.com/proa-project/proa/internal/network/conntrack"
 	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/sys/advice"
@@ -240,15 +245,29 @@ func (n *Network) Attach(_ context.Context, sandboxID, netns string, ports []Hos
 
 // CheckHostPorts returns an error if one of the ports is reserved.
 func (n *Network) CheckHostPorts(ports []HostPort) error {
-	if i := slices.IndexFunc(ports, n.config.reserves); i >= 0 {
-		return fmt.Errorf("host port %d/%s is reserved for the API server, the node API, etcd or the traffic between nodes",
-			ports[i].HostPort, strings.ToUpper(ports[i].Protocol))
+	for _, p := range ports {
+		if conflict, lost := n.config.reservation(p); lost {
+			return errors.New(conflict.String())
+		}
 	}
 	return nil
 }
 
+// reservation returns the conflict of a host port with the cluster's own ports, if there is one.
+func (c Config) reservation(p HostPort) (portowner.Conflict, bool) {
+	reserved := portowner.Reserve(v1.ProtocolTCP, c.ReservedPorts...)
+	reserved = append(reserved, portowner.Reserve(v1.ProtocolUDP, tunnelPort, wireguardPort)...)
+	claim := portowner.Claim{
+		Kind: nodemeta.HostPort, Addr: cmp.Or(p.HostIP, netip.IPv4Unspecified()),
+		Protocol: v1.Protocol(strings.ToUpper(p.Protocol)), Port: p.HostPort,
+	}
+	owner, lost := portowner.Owner(reserved, claim)
+	return portowner.Conflict{Loser: claim, Owner: owner}, lost
+}
+
 func (c Config) reserves(p HostPort) bool {
-	return p.Protocol == "tcp" && slices.Contains(c.ReservedPorts, p.HostPort) || p.Protocol == "udp" && nft.IsTunnelPort(p.HostPort)
+	_, lost := c.reservation(p)
+	return lost
 }
 
 // Detach releases the address and removes the host ports and the route. It returns nil if the sandbox is not attached.

@@ -119,12 +119,20 @@ func clampChain(s Subnet) nft.Chain {
 	return nft.Chain{Name: "clamp_mss", Rules: append(s.inCluster(f.Saddr(), clamp...), s.inCluster(f.Daddr(), clamp...)...)}
 }
 
-// acceptChains returns the chains that mark pod traffic, so that the host's other firewalls accept it.
-// Traffic from a pod to the node itself is marked only if it is a reply, or goes to a Service or a control plane port.
+// acceptChains returns the chains that mark pod traffic, so that the host's other firewalls accept it. Traffic from a pod
+// to the node itself is marked only if it is a reply, or goes to a Service, to a Service's endpoint or to a control plane port.
 func acceptChains(c Config, s Subnet) []nft.Chain {
 	f := s.family()
-	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
-	input := append(s.inCluster(saddr, nft.Established(), accept), s.inCluster(saddr, nft.DestinationTranslated(), accept)...)
+	saddr, accept := f.Saddr(), nft.SetMark(nft.AcceptMark)
+	input := slices.Concat(
+		// The copy of the input chains judges these by the port that the client has used, so the originals must not.
+		[]nft.Rule{
+			{nft.Marked(nft.ExposedMark), nft.MarkConnection(nft.ExposedMark)},
+			{nft.ConnectionMarked(nft.ExposedMark), nft.FromClient(), nft.SetMark(nft.ExposedMark | nft.AcceptMark)},
+		},
+		s.inCluster(saddr, nft.Established(), accept),
+		s.inCluster(saddr, nft.DestinationTranslated(), accept),
+		s.inCluster(saddr, nft.Marked(nft.EndpointMark), accept))
 	for _, port := range c.NodePorts {
 		for _, to := range listenMatches(c, s) {
 			rule := slices.Concat(to, nft.Rule{nft.Protocol.Is(unix.IPPROTO_TCP), nft.Dport.Between(port, port), accept})
@@ -140,7 +148,18 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 	return append(inbound.OnlyFor(s.outsideCluster(saddr)...), clamp,
 		base("accept_forward", nftables.ChainTypeFilter, nftables.ChainHookForward, mangle, forward...),
 		base("accept_input", nftables.ChainTypeFilter, nftables.ChainHookInput, mangle, input...),
-		base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, mangle, s.inCluster(daddr, accept)...))
+		base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityRef(nft.OutputPriority),
+			outputRules(s)...))
+}
+
+// outputRules marks the host's packets to pods and Services. A Service's endpoint may be on another host.
+func outputRules(s Subnet) []nft.Rule {
+	f := s.family()
+	rules := s.inCluster(f.Daddr(), nft.SetMark(nft.AcceptMark))
+	for _, r := range s.allRanges() {
+		rules = append(rules, nft.Rule{nft.DestinationTranslated(), f.OriginalDaddr().In(r), nft.SetMark(nft.OutsideMark)})
+	}
+	return rules
 }
 
 // listenMatches returns alternative matches for the destinations at which proa listens on Config.NodePorts.
@@ -164,7 +183,12 @@ func inboundRules(s Subnet) []nft.Rule {
 	if s.Service.IsValid() {
 		published = append(published, f.OriginalDaddr().NotIn(s.Service))
 	}
-	return s.inCluster(f.Daddr(), append(published, nft.SetMark(nft.OutsideMark|nft.ExposedMark))...)
+	toPods := s.inCluster(f.Daddr(), append(published, nft.SetMark(nft.OutsideMark|nft.ExposedMark), nft.Return.Do())...)
+
+	// Only the Service's rules know a connection to an endpoint on another host, and they see only its first packet.
+	return append(toPods,
+		append(s.outsideCluster(f.Daddr()), nft.Marked(nft.ExposedMark), nft.MarkConnection(nft.ExposedMark)),
+		nft.Rule{nft.ConnectionMarked(nft.ExposedMark), nft.SetMark(nft.OutsideMark), nft.FromClient(), nft.SetMark(nft.ExposedMark)})
 }
 
 // forwardRules marks the packets between pods, those from pods to the outside, and the replies.

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -78,7 +79,9 @@ type Rules struct {
 	Firewalls      map[string][]netip.Prefix // loadBalancerSourceRanges, by a hash of the contents
 	ClusterIPs     []netip.Addr
 	LocalEndpoints []netip.Addr // endpoints on this node, which need hairpin NAT
-	HealthCheck    *HealthCheck
+	// HostSockets are the endpoints in this host's network, which its firewalls would close.
+	HostSockets []HostSocket
+	HealthCheck *HealthCheck
 	// Serving holds, for each UDP frontend, the sorted endpoints that keep their flows even if they get no new ones.
 	Serving map[Frontend][]netip.AddrPort
 	// Claims are the frontends for clients outside the cluster, including those that have no rules because of Node.Rivals.
@@ -194,6 +197,7 @@ func (r Rules) of(f *nft.Family) Rules {
 	}
 	other := func(a netip.Addr) bool { return !f.Has(a) }
 	some.ClusterIPs = slices.DeleteFunc(slices.Clone(r.ClusterIPs), other)
+	some.HostSockets = slices.DeleteFunc(slices.Clone(r.HostSockets), func(s HostSocket) bool { return other(s.At.Addr()) })
 	some.LocalEndpoints = slices.DeleteFunc(slices.Clone(r.LocalEndpoints), other)
 	return some
 }
@@ -247,6 +251,7 @@ func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
 		outside = Action{Pool: local.Name, InternalPool: cluster.Name}
 	}
 	frontends := c.external(p, withFallback(outside, exist))
+	c.addHostSockets(p, found, frontends)
 	frontends[c.frontend(OneAddress, c.addr, p, p.Port)] = withFallback(inside, exist)
 	if p.Protocol == v1.ProtocolUDP {
 		serving := found.filter(func(e endpoint) bool { return e.ready || e.serving }).addrs()
@@ -317,10 +322,11 @@ func (c *compiler) external(p *v1.ServicePort, f Action) map[Frontend]Action {
 // claim records the Service's claim to an external frontend, and reports whether that gets rules. Among Services, the
 // order of the table's lookups and of the model's claims is that of portowner.Precedence.
 func (c *compiler) claim(kind nodemeta.PortKind, at Frontend) bool {
-	if err := c.node.checkExternal(at); err != nil {
-		if c.Rejected == nil {
-			c.Rejected = fmt.Errorf("an address of the Service is ignored: %w", err)
-		}
+	err := c.node.checkExternal(at)
+	if err != nil && c.Rejected == nil {
+		c.Rejected = fmt.Errorf("an address of the Service is ignored: %w", err)
+	}
+	if err != nil && !errors.Is(err, errReserved) {
 		return false
 	}
 
@@ -332,7 +338,7 @@ func (c *compiler) claim(kind nodemeta.PortKind, at Frontend) bool {
 	}
 	c.Claims = append(c.Claims, claim)
 	_, lost := portowner.Owner(c.node.Rivals[portOf(claim)], claim)
-	return !lost
+	return err == nil && !lost
 }
 
 // opensNodePort reports whether other hosts may reach a node port of the built-in load balancer. A Service that has only
@@ -500,7 +506,8 @@ func affinityOf(s *v1.Service) time.Duration {
 }
 
 func healthOf(s *v1.Service, all []*discovery.EndpointSlice, node Node) *HealthCheck {
-	if s.Spec.HealthCheckNodePort == 0 || node.Protected.Ports[uint16(s.Spec.HealthCheckNodePort)] || s.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
+	reserved := node.Protected.reserves(ProtocolPort{v1.ProtocolTCP, uint16(s.Spec.HealthCheckNodePort)})
+	if s.Spec.HealthCheckNodePort == 0 || reserved || s.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
 		return nil
 	}
 	return &HealthCheck{

@@ -16,6 +16,7 @@
 //	                        on the node's own addresses: protocol . port
 //	                        external addresses by ext-…: masquerade, or stay on the node
 //	no_endpoints (filters)  services without endpoints: refused or dropped
+//	host_sockets (input)    mark packets to endpoints in the host's network, for its firewalls
 //	postrouting             masquerade packets marked by ext-…, and hairpin traffic
 //
 // Updates are incremental: an endpoint change costs a few netlink messages regardless of the number of Services. Chains

@@ -31,6 +31,19 @@ func (p *Proxy) Exposed() (frontends map[string][]Exposure, public bool) {
 	return maps.Clone(p.exposed), p.public
 }
 
+// PublishedSockets returns the ports at which hostNetwork pods stand in for public load balancers.
+func (p *Proxy) PublishedSockets() map[ProtocolPort]bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ports := map[ProtocolPort]bool{}
+	for _, sockets := range p.published {
+		for _, s := range sockets {
+			ports[ProtocolPort{s.Protocol, s.At.Port()}] = true
+		}
+	}
+	return ports
+}
+
 // updatePublic determines whether load balancers are public.
 func (p *Proxy) updatePublic(nodes []*v1.Node) bool {
 	p.mu.Lock()
@@ -41,8 +54,15 @@ func (p *Proxy) updatePublic(nodes []*v1.Node) bool {
 
 func (p *Proxy) recordExposed(key string, r Rules) {
 	exposed := r.exposed(p.node)
+	published := slices.DeleteFunc(slices.Clone(r.HostSockets), func(s HostSocket) bool { return !s.Published })
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if len(published) == 0 {
+		delete(p.published, key)
+	} else {
+		p.published[key] = published
+	}
 	if p.exposed[key] = exposed; len(exposed) == 0 {
 		delete(p.exposed, key)
 	}

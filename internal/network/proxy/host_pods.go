@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -12,8 +11,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/informer"
-	"github.com/proa-project/proa/internal/kube/nodemeta"
-	"github.com/proa-project/proa/internal/network/proxy/localhost"
 )
 
 // byHost is the name of our index of the shared pod informer.
@@ -122,17 +119,8 @@ func (p *Proxy) updateHostPods() bool {
 	}
 
 	if p.config.Localhost != nil {
-		declared := map[localhost.Port]bool{}
-		for _, port := range containerPorts(p.hostPods...) {
-			declared[localhost.Port{Protocol: port.Protocol, Number: uint16(port.ContainerPort)}] = true
-		}
-		for _, c := range p.podClaims() {
-			// The rule of a host port would take the relay's IPv4 clients, and leave it those of ::1.
-			if c.Kind == nodemeta.HostPort && (c.Addr == netip.IPv4Unspecified() || c.Addr == loopback) {
-				declared[localhost.Port{Protocol: c.Protocol, Number: c.Port}] = true
-			}
-		}
-		p.config.Localhost.Reserve(declared)
+		p.config.Localhost.PodsChanged()
+		p.reserveLocalhost()
 	}
 	return true
 }

@@ -19,7 +19,7 @@ func localhostRoutes(s *v1.Service, node Node, pods hostPods) (routes []localhos
 	}
 	for _, p := range s.Spec.Ports {
 		port := localhost.Port{Protocol: p.Protocol, Number: uint16(p.Port)}
-		if p.Protocol != v1.ProtocolSCTP && node.Protected.check(Frontend{Kind: LoadBalancerPort, Protocol: p.Protocol, Port: port.Number}) == nil {
+		if p.Protocol != v1.ProtocolSCTP && !node.Protected.reserves(ProtocolPort{p.Protocol, port.Number}) {
 			routes = append(routes, localhost.Route{Port: port, Target: target, Direct: pods.serve(s, p)})
 		}
 	}
@@ -53,5 +53,23 @@ func (p *Proxy) serveOnLocalhost(key string, s *v1.Service) {
 	} else if !p.notOnLocalhost[key] {
 		p.notOnLocalhost[key] = true
 		p.config.Recorder.Eventf(s, v1.EventTypeWarning, "NotOnLocalhost", "On node %s, %v", p.node.Name, err)
+	}
+}
+
+// reserveLocalhost passes the claims of pods and Services on to the relays, and requeues the Services that lose theirs.
+func (p *Proxy) reserveLocalhost() {
+	if p.config.Localhost == nil {
+		return
+	}
+	claims := slices.Concat(p.podClaims(), p.node.Protected.Ports)
+	for _, ofService := range p.owners.services {
+		for _, c := range ofService {
+			if c.OfService() {
+				claims = append(claims, c)
+			}
+		}
+	}
+	for _, service := range p.config.Localhost.Reserve(claims) {
+		p.markChanged(service)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPortsOnLocalhost(t *testing.T) {
-	node := Node{Addresses: []netip.Addr{netip.MustParseAddr("10.42.0.1")}, Protected: Protected{Ports: map[uint16]bool{6443: true}}}
+	node := Node{Addresses: []netip.Addr{netip.MustParseAddr("10.42.0.1")}, Protected: Protected{Ports: reservedClaims([]uint16{6443})}}
 	for name, c := range map[string]struct {
 		change func(*v1.Service)
 		want   []uint16

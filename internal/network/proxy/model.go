@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -18,7 +19,8 @@ type model struct {
 	reserved []uint16       // host TCP ports that Services must not use
 	change   *nft.Change
 
-	listenAddrs []netip.Addr // of node ports; nil means all
+	listenAddrs []netip.Addr        // of node ports; nil means all
+	otherHosts  map[netip.Addr]bool // of both families
 
 	services map[string]rankedRules
 	claims   map[Frontend][]claim
@@ -124,6 +126,11 @@ func (m *model) use(r Rules) {
 			m.change.PutElement(clusterIPs, nft.Element{Key: nft.Key(a)})
 		}
 	}
+	for _, s := range r.HostSockets {
+		if m.first(fmt.Sprint(s)) {
+			m.change.PutElement(s.set(), s.element())
+		}
+	}
 	for _, a := range r.LocalEndpoints {
 		if m.first("local endpoint " + a.String()) {
 			m.change.PutElement(hairpin, nft.Element{Key: nft.Key(a, a)})
@@ -148,6 +155,11 @@ func (m *model) release(r Rules) {
 	for _, a := range r.ClusterIPs {
 		if m.last("cluster IP " + a.String()) {
 			m.change.DeleteElement(clusterIPs, nft.Element{Key: nft.Key(a)})
+		}
+	}
+	for _, s := range r.HostSockets {
+		if m.last(fmt.Sprint(s)) {
+			m.change.DeleteElement(s.set(), s.element())
 		}
 	}
 	for _, a := range r.LocalEndpoints {

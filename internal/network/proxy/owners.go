@@ -18,7 +18,7 @@ import (
 // owners holds the claims to this node's ports, from which package portowner decides. Only Run uses it.
 type owners struct {
 	services map[string][]portowner.Claim
-	others   map[ProtocolPort][]portowner.Claim // of pods and processes
+	others   map[ProtocolPort][]portowner.Claim // of pods, processes and the cluster itself
 	sockets  []portowner.Claim                  // those of others that were listening when they were last read
 	holds    portowner.Holds[portowner.Claim]
 
@@ -35,13 +35,18 @@ type report struct {
 
 func portOf(c portowner.Claim) ProtocolPort { return ProtocolPort{c.Protocol, c.Port} }
 
+const resolverPort = 53
+
 var bothFamilies = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 
 // Conflicts returns the current conflicts over this node's ports. The caller must not modify them.
 func (p *Proxy) Conflicts() []portowner.Conflict {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.conflicts
+	if p.config.Localhost == nil {
+		return p.conflicts
+	}
+	return slices.Concat(p.conflicts, p.config.Localhost.Conflicts()) // their event is NotOnLocalhost
 }
 
 // updateOwners reads the claims of pods and processes, if the changed Services may depend on them or they are stale. It
@@ -57,13 +62,13 @@ func (p *Proxy) updateOwners(keys []string) []string {
 	}
 
 	o.stale = false
-	if sockets, err := socketClaims(); err == nil {
+	if sockets, err := p.socketClaims(); err == nil {
 		o.sockets = sockets
 	} else {
 		p.config.Log.Warn("Failed to list the host's listening ports", "err", err)
 	}
 	others := map[ProtocolPort][]portowner.Claim{}
-	for _, c := range slices.Concat(o.sockets, o.holds.Held(time.Now()), p.podClaims()) {
+	for _, c := range slices.Concat(o.sockets, o.holds.Held(time.Now()), p.podClaims(), p.node.Protected.Ports) {
 		if !slices.Contains(others[portOf(c)], c) {
 			others[portOf(c)] = append(others[portOf(c)], c)
 		}
@@ -80,9 +85,24 @@ func (p *Proxy) updateOwners(keys []string) []string {
 	return keys
 }
 
-func socketClaims() (claims []portowner.Claim, err error) {
-	listeners, err := netdump.Listeners()
+// socketClaims returns the claims of the sockets that have no other claim, and that a rule could hide.
+func (p *Proxy) socketClaims() (claims []portowner.Claim, err error) {
+	relayed := map[ProtocolPort]bool{}
+	if p.config.Localhost != nil {
+		for _, f := range p.config.Localhost.Forwards() {
+			relayed[ProtocolPort{f.Protocol, f.Local}] = true
+		}
+	}
+
+	listeners, err := netdump.AllListeners()
 	for _, l := range listeners {
+		at := ProtocolPort{l.Protocol, l.At.Port()}
+		// No rule translates ::1, and host ports leave the host's resolver alone.
+		isSafe := l.At.Addr().IsLoopback() && (l.At.Addr().Is6() || at.Port == resolverPort || relayed[at])
+		if isSafe || p.node.Protected.reserves(at) {
+			continue
+		}
+
 		c := portowner.Claim{Kind: portowner.Process, Addr: l.At.Addr(), Protocol: l.Protocol, Port: l.At.Port()}
 		claims = append(claims, c)
 		if l.DualStack {
@@ -208,12 +228,13 @@ func (p *Proxy) decideOwners() {
 		claims := slices.Concat(slices.AppendSeq(slices.Collect(maps.Values(o.services)), maps.Values(o.others))...)
 		conflicts := slices.DeleteFunc(portowner.Decide(claims), p.isHarmless)
 		p.reportConflicts(conflicts)
+		p.reserveLocalhost()
 		p.mu.Lock()
 		p.conflicts = conflicts
 		p.mu.Unlock()
 	}
 
-	for _, c := range p.Conflicts() {
+	for _, c := range p.conflicts {
 		if c.Owner.Kind == portowner.Process && slices.Contains(o.sockets, c.Owner) {
 			o.holds.Seen(c.Owner, time.Now())
 		}
@@ -225,7 +246,8 @@ func (p *Proxy) reportConflicts(conflicts []portowner.Conflict) {
 	for _, c := range conflicts {
 		subject := c.Subject()
 		r := report{subject.OfService(), subject.Namespace, subject.Name, c.String()}
-		if object := p.objectOf(subject); object != nil && !current[r] && !p.owners.reported[r] {
+		hasEvent := c.Owner.Kind == portowner.Reserved // RulesRejected, or that of the pod's sandbox
+		if object := p.objectOf(subject); object != nil && !hasEvent && !current[r] && !p.owners.reported[r] {
 			p.config.Recorder.Eventf(object, v1.EventTypeWarning, "PortInUse", "On node %s, %s", p.node.Name, r.text)
 		}
 		current[r] = true

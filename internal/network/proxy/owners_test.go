@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/portowner"
 )
 
@@ -118,4 +120,37 @@ func TestWhatANodePortHidesIsReported(t *testing.T) {
 	c.expect("0.0.0.0 ::", "hides a host process")
 	c.addPod("other")
 	c.expect("0.0.0.0 ::", "in use by the node port of web")
+}
+
+func TestAReservedPortIsDecidedLikeAnyOther(t *testing.T) {
+	c := newContest(t, "tcp") // the socket is the cluster's own
+	c.rejections = map[string]string{}
+	c.node.Protected.Ports = reservedClaims([]uint16{uint16(c.port)})
+	c.addPod("other")
+	c.expect("", "RulesRejected")
+
+	losers := map[nodemeta.PortKind]bool{}
+	for _, conflict := range c.Conflicts() {
+		losers[conflict.Loser.Kind] = true
+		if conflict.Owner.Kind != portowner.Reserved {
+			t.Errorf("got %+v, want the cluster to own the port", conflict)
+		}
+	}
+	if !losers[nodemeta.LoadBalancer] || !losers[nodemeta.HostPort] {
+		t.Errorf("got the losers %v, want the Service and the pod", losers)
+	}
+}
+
+func TestAHostPortThatHidesAServerOnLoopbackIsReported(t *testing.T) {
+	c := newContest(t, "tcp4")
+	c.socket.Close()
+	socket, err := net.Listen("tcp4", fmt.Sprint("127.0.0.1:", c.port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+
+	c.service.Spec.Type = v1.ServiceTypeClusterIP
+	c.addPod("other")
+	c.expect("", "hides a host process")
 }

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -10,6 +11,8 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/portowner"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
@@ -17,7 +20,7 @@ import (
 // example, a Service that intercepted the API server's traffic would block the very request to delete it. A restart
 // would not help, because nftables rules outlive the process.
 type Protected struct {
-	Ports map[uint16]bool     // TCP ports of the API server, the node API and etcd
+	Ports []portowner.Claim   // of the API server, the node API, etcd and the tunnels, on every node
 	Hosts map[netip.Addr]bool // addresses of all nodes and control plane hosts
 	// API holds the TCP endpoints of the API servers and of an external etcd. They may use ports that are not in Ports.
 	API  map[netip.AddrPort]bool
@@ -29,10 +32,7 @@ type Protected struct {
 // protectedOf returns the addresses and ports that Services must not capture. They come from the configuration, the
 // Nodes and the endpoints of the kubernetes Service.
 func protectedOf(c Config, nodes []*v1.Node, api []*discovery.EndpointSlice) Protected {
-	p := Protected{Ports: map[uint16]bool{}, Hosts: map[netip.Addr]bool{}, API: map[netip.AddrPort]bool{}, Pods: c.Pods}
-	for _, port := range c.ReservedPorts {
-		p.Ports[port] = true
-	}
+	p := Protected{Ports: reservedClaims(c.ReservedPorts), Hosts: map[netip.Addr]bool{}, API: map[netip.AddrPort]bool{}, Pods: c.Pods}
 	sameNode := map[netip.Addr][]netip.Addr{}
 	for _, n := range nodes {
 		node := nodeOf(n)
@@ -66,13 +66,24 @@ func protectedOf(c Config, nodes []*v1.Node, api []*discovery.EndpointSlice) Pro
 	return p
 }
 
+func reservedClaims(tcpPorts []uint16) []portowner.Claim {
+	return append(portowner.Reserve(v1.ProtocolTCP, tcpPorts...), portowner.Reserve(v1.ProtocolUDP, nft.VXLANPort, nft.WireGuardPort)...)
+}
+
+// reserves reports whether a Service's claim to a port of a node would lose to the cluster's own.
+func (p Protected) reserves(at ProtocolPort) bool {
+	claim := portowner.Claim{Kind: nodemeta.NodePort, Addr: netip.IPv4Unspecified(), Protocol: at.Protocol, Port: at.Port}
+	_, lost := portowner.Owner(p.Ports, claim)
+	return lost
+}
+
 const (
 	apiServiceName = "kubernetes"
 	apiService     = metav1.NamespaceDefault + "/" + apiServiceName
 )
 
 func (p Protected) equal(o Protected) bool {
-	return maps.Equal(p.Ports, o.Ports) && maps.Equal(p.Hosts, o.Hosts) && maps.Equal(p.API, o.API) &&
+	return slices.Equal(p.Ports, o.Ports) && maps.Equal(p.Hosts, o.Hosts) && maps.Equal(p.API, o.API) &&
 		slices.Equal(p.Pods, o.Pods) && slices.Equal(p.OfNodes, o.OfNodes)
 }
 
@@ -94,16 +105,16 @@ func (n Node) checkExternal(at Frontend) error {
 	return n.Protected.check(at)
 }
 
+var errReserved = errors.New("reserved for the API server, the node API, etcd, the registry or the tunnels")
+
 // check returns an error if an external frontend would capture a protected address or port.
 func (p Protected) check(at Frontend) error {
 	onHost := at.Kind != OneAddress || p.Hosts[at.Addr]
 	switch {
-	case onHost && at.Protocol == v1.ProtocolTCP && p.Ports[at.Port]:
-		return fmt.Errorf("port %d/TCP of the nodes is reserved for the API server, the node API or etcd", at.Port)
+	case onHost && p.reserves(ProtocolPort{at.Protocol, at.Port}):
+		return fmt.Errorf("port %d/%s of the nodes is %w", at.Port, at.Protocol, errReserved)
 	case at.Protocol == v1.ProtocolTCP && p.API[netip.AddrPortFrom(at.Addr, at.Port)]:
 		return fmt.Errorf("port %d/TCP of %s is reserved for an API server or etcd", at.Port, at.Addr)
-	case onHost && at.Protocol == v1.ProtocolUDP && nft.IsTunnelPort(at.Port):
-		return fmt.Errorf("port %d/UDP of the nodes is reserved for node-to-node tunnels", at.Port)
 	case onHost:
 		return nil
 	case p.isPodAddress(at.Addr):

@@ -114,8 +114,9 @@ type Proxy struct {
 	hostPodsChanged bool           // see hostPods
 	newPods         []netip.Prefix // pending update of config.Pods, or nil
 	hostAddresses   []netip.Addr
-	public          bool                  // a copy of node.Public
-	exposed         map[string][]Exposure // by Service
+	public          bool                    // a copy of node.Public
+	exposed         map[string][]Exposure   // by Service
+	published       map[string][]HostSocket // by Service
 	conflicts       []portowner.Conflict
 
 	// Used by Run only.
@@ -145,7 +146,7 @@ func New(config Config) (*Proxy, error) {
 		config: config, services: informer.Services(config.Informers).Lister(), nodes: informer.Nodes(config.Informers).Lister(), slices: endpoints.GetIndexer(),
 		health:  newHealthServers(config.ListenAddrs, config.Log),
 		changed: make(chan struct{}, 1), changedServices: map[string]bool{}, allChanged: true, hostsChanged: true,
-		public: config.Public, exposed: map[string][]Exposure{},
+		public: config.Public, exposed: map[string][]Exposure{}, published: map[string][]HostSocket{},
 		rejections: map[string]string{}, panicked: map[string]bool{}, notOnLocalhost: map[string]bool{},
 		owners:       owners{services: map[string][]portowner.Claim{}},
 		healthChecks: map[string]HealthCheck{}, programmed: map[string]time.Time{}, started: time.Now(),
@@ -352,6 +353,9 @@ func (p *Proxy) takeChanged() (keys []string, err error) {
 			return nil, err
 		}
 		node.Protected = protectedOf(p.config, nodes, p.slicesOf(apiService))
+		for _, m := range p.models {
+			m.setOtherHosts(otherHosts(nodes, node))
+		}
 		node.Public = p.updatePublic(nodes)
 		external = external || node.Public != p.node.Public || !node.Protected.equal(p.node.Protected)
 	}

@@ -101,6 +101,7 @@ func (m *model) addBase() {
 		{f.Reject(nft.PortUnreachable)},
 	}})
 	m.addNATChains()
+	m.addHostSocketChain()
 	m.change.PutChain(nft.Chain{Name: firewallChain, Rules: m.rulesOf("firewall")})
 
 	// Exempt packets that were already DNATed to an endpoint. Otherwise they could be rejected if another Service,

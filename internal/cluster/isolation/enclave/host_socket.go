@@ -14,3 +14,6 @@ func (e *Enclave) HostSocket(domain, typ int) (fd int, err error) {
 	}, outermostNS)
 	return fd, err
 }
+
+// OnHost calls f on a thread in the network namespace of HostSocket.
+func (e *Enclave) OnHost(f func() error) error { return e.enter(f, outermostNS) }

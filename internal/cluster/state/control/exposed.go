@@ -14,9 +14,12 @@ type ExposedPort struct {
 	Port     uint16     `json:"port"`
 	Protocol string     `json:"protocol"` // TCP, UDP or SCTP
 	Purpose  string     `json:"purpose"`
-	// Firewall names the host's firewall if that closes the port to all other hosts, and Remedy is the command that opens it.
+	// Firewall names the host's firewall if that closes the port to all other hosts, and Remedy has the commands that
+	// open it, joined by " && ", if any would.
 	Firewall string `json:"firewall,omitempty"`
 	Remedy   string `json:"remedy,omitempty"`
+	// Reason is a clause that names the responsible rule or setting. Without a Firewall, that rule may block some clients.
+	Reason string `json:"reason,omitempty"`
 }
 
 // String returns ADDRESS:PORT/PROTOCOL, with * for all addresses.
@@ -44,7 +47,7 @@ func SortExposed(ports []ExposedPort) (sorted []ExposedPort) {
 	slices.SortStableFunc(sorted, compare)
 	for i := len(sorted) - 1; i > 0; i-- { // only the socket of a port mapping has its Firewall
 		if first, p := &sorted[i-1], sorted[i]; compare(*first, p) == 0 && first.Purpose == mappingPurpose {
-			first.Firewall, first.Remedy = p.Firewall, p.Remedy
+			first.Firewall, first.Remedy, first.Reason = p.Firewall, p.Remedy, p.Reason
 		}
 	}
 	return slices.CompactFunc(sorted, func(a, b ExposedPort) bool { return compare(a, b) == 0 })

@@ -36,12 +36,20 @@ func blockedPorts(e *pass, o Resource, kinds ...nodemeta.PortKind) (found []Find
 				continue
 			}
 			port := fmt.Sprintf("%s %d/%s", b.Kind, b.Port, printable.Word(string(b.Protocol)))
-			found = append(found, Finding{
+			f := Finding{
 				Reason: reasonFirewall, Detail: n.Name + port, Severity: finding.Info,
 				What:    "has its " + port + " closed to other hosts by the firewall of " + refOf(n).String(),
-				Because: "the node reports the firewall " + b.Firewall + ", and this command to open the port:\n" + b.Remedy,
-				Remedy:  "if other hosts should connect, run that command as root on the node's host",
-			})
+				Because: "the node reports the firewall " + b.Firewall,
+				Remedy:  "if other hosts should connect, change that firewall's rules",
+			}
+			if b.Reason != "" {
+				f.Because += " (" + b.Reason + ")"
+			}
+			if b.Remedy != "" {
+				f.Because += ", and this command to open the port:\n" + b.Remedy
+				f.Remedy = "if other hosts should connect, run that command as root on the node's host"
+			}
+			found = append(found, f)
 		}
 	}
 	return found

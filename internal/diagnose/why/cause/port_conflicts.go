@@ -33,6 +33,9 @@ func portsInUse(e *pass, o Resource, isService bool) (found []Finding) {
 				continue
 			}
 			seen[text] = true
+			if subject.Kind == portowner.Relay && e.surveying {
+				continue
+			}
 
 			f := Finding{
 				Reason: "PortInUse", Detail: n.Name + text, Severity: finding.Error,
@@ -41,8 +44,10 @@ func portsInUse(e *pass, o Resource, isService bool) (found []Finding) {
 				Remedy:  "give one of the two another port",
 			}
 			switch {
-			case c.Loser.Kind == portowner.Process:
+			case c.Loser.Kind == portowner.Process, subject.Kind == portowner.Relay:
 				f.Severity = finding.Info // the object itself works
+			case c.Owner.Kind == portowner.Reserved:
+				f.Remedy = "choose another port"
 			case c.Owner.Kind == portowner.Process && subject.Kind == nodemeta.LoadBalancer:
 				f.Remedy = "give the Service another port, or stop the process that `ss -lntup` shows on the node's host; " +
 					"the load balancer takes the port over 5 minutes later"

@@ -18,17 +18,15 @@ const maxAlternatives = 1024
 // Bans returns a table that applies input chains to connections from other hosts to pods and Services.
 //
 // Such a connection is addressed to this host, but DNAT turns it into forwarded traffic, which input chains never see.
-// Those are the only chains that fail2ban and `ufw allow` write to. The table has a copy of them for each aspect, which
+// Those are the only chains that fail2ban and `ufw allow` write to. The table has a copy of them, which
 // matches the address and port before DNAT. The tables must come from Lists.Inputs.
 func Bans(id nft.TableID, f *nft.Family, tables []Table) *nft.Table {
 	result := nft.NewTable(id)
 	for i, t := range tables {
 		for _, c := range t.inputChains(f) {
-			for _, a := range aspects {
-				copies := copier{from: t, aspect: a, family: f, to: nft.NewChange(id), id: nft.Hash(i, c.Name, a)}
-				if copies.baseChain(c); copies.drops {
-					result.Apply(copies.to)
-				}
+			copies := copier{from: t, family: f, to: nft.NewChange(id), id: nft.Hash(i, c.Name)}
+			if copies.baseChain(c); copies.drops {
+				result.Apply(copies.to)
 			}
 		}
 	}
@@ -48,21 +46,24 @@ func (t Table) inputChains(f *nft.Family) (chains []*Chain) {
 	return chains
 }
 
-// copier copies one aspect of a base chain, and of the chains that it leads to.
+// copier copies a base chain, and the chains that it leads to.
 type copier struct {
 	from   Table
-	aspect aspect
 	family *nft.Family
 	to     *nft.Change
 	id     string
 	drops  bool // the copy can drop packets
+	bans   bool // it can drop others than the first of a connection
 }
+
+// notSpared matches the packets that a firewall's default applies to.
+var notSpared = nft.Rule{nft.Unmarked(nft.ExemptMark), nft.FirstPacket()}
 
 // policyChain copies a base chain with its policy, and returns the copy's name.
 func (c *copier) policyChain(original *Chain) string {
 	whole := nft.Chain{Name: "policy-" + c.id, Rules: []nft.Rule{{nft.Jump(c.chain(original, path{})).Do()}}}
-	if c.aspect == defaultPolicy && original.PolicyDrop {
-		whole.Rules = append(whole.Rules, nft.Rule{nft.Drop.Do()})
+	if original.PolicyDrop {
+		whole.Rules = append(whole.Rules, slices.Concat(notSpared, nft.Rule{nft.Drop.Do()}))
 		c.drops = true
 	}
 	c.to.PutChain(whole)
@@ -71,19 +72,21 @@ func (c *copier) policyChain(original *Chain) string {
 
 func (c *copier) baseChain(original *Chain) {
 	enter := nft.Rule{nft.Goto(c.policyChain(original)).Do()}
-	if c.aspect == defaultPolicy {
-		enter = slices.Insert(enter, 0, nft.Unmarked(nft.ExemptMark), nft.FirstPacket())
+	if !c.bans {
+		enter = slices.Insert(enter, 0, nft.FirstPacket())
 	}
-	hook := func(name string, number *nftables.ChainHook, match ...nft.Statement) {
+	hook := func(name string, number *nftables.ChainHook, priority nftables.ChainPriority, match ...nft.Statement) {
 		c.to.PutChain(nft.Chain{
 			Name:  name + "-" + c.id,
-			Hook:  &nft.Hook{Type: nftables.ChainTypeFilter, Number: *number, Priority: nft.InboundPriority + 1},
+			Hook:  &nft.Hook{Type: nftables.ChainTypeFilter, Number: *number, Priority: priority},
 			Rules: []nft.Rule{slices.Concat(match, enter)},
 		})
 	}
-	hook("forward", nftables.ChainHookForward, nft.Marked(nft.ExposedMark))
-	// The original does see a connection to a hostNetwork endpoint, but with that endpoint's port.
-	hook("input", nftables.ChainHookInput, nft.Marked(nft.ExposedMark), nft.NotFromLink("lo"))
+
+	// Each priority follows that of the chain that sets the mark.
+	hook("forward", nftables.ChainHookForward, nft.InboundPriority+1, nft.Marked(nft.ExposedMark))
+	// The original would see a connection to a hostNetwork endpoint with that endpoint's port.
+	hook("input", nftables.ChainHookInput, *nftables.ChainPriorityMangle+1, nft.Marked(nft.ExposedMark), nft.NotFromLink("lo"))
 }
 
 // chain copies a chain and returns the copy's name.
@@ -96,18 +99,14 @@ func (c *copier) chain(original *Chain, before path) string {
 
 	var rules []nft.Rule
 	for _, r := range mergeSources(original.rules) {
-		effect, after := c.aspect.effect(c.from, r, before)
-		if effect == proceed {
+		e := c.from.effectOf(original, r, before)
+		if e.verdict == proceed {
 			continue
 		}
-		alternatives := c.conditions(r)
-		if len(alternatives) == 0 {
-			continue
-		}
-
-		v := c.verdict(effect, c.from.Chains[r.target], after)
-		for _, conditions := range alternatives {
-			rules = append(rules, slices.Concat(conditions, nft.Rule{v.Do()}))
+		for _, conditions := range c.conditions(r) {
+			for _, ending := range c.endings(e) {
+				rules = append(rules, slices.Concat(conditions, ending))
+			}
 		}
 	}
 	c.to.PutChain(nft.Chain{Name: name, Rules: rules})
@@ -134,19 +133,33 @@ func mergeSources(rules []rule) (merged []rule) {
 	return merged
 }
 
-func (c *copier) verdict(effect verdict, target *Chain, p path) nft.VerdictTarget {
-	switch effect {
-	case accept:
-		return nft.Accept
-	case back:
-		return nft.Return
-	case goTo:
-		return nft.Goto(c.chain(target, p))
-	case jump:
-		return nft.Jump(c.chain(target, p))
+// endings returns the ends of the consecutive rules that have an effect.
+func (c *copier) endings(e effect) []nft.Rule {
+	var scope nft.Rule
+	if e.isDefault {
+		scope = notSpared
+	} else if e.guessed {
+		scope = nft.Rule{nft.FirstPacket()}
 	}
+	do := func(v nft.VerdictTarget) []nft.Rule { return []nft.Rule{slices.Concat(scope, nft.Rule{v.Do()})} }
+
+	switch e.verdict {
+	case accept:
+		return do(nft.Accept)
+	case back:
+		return do(nft.Return)
+	case goTo:
+		return do(nft.Goto(c.chain(e.target, e.path)))
+	case jump:
+		return do(nft.Jump(c.chain(e.target, e.path)))
+	}
+
 	c.drops = true
-	return nft.Drop
+	c.bans = c.bans || (scope == nil && !e.path.unsure)
+	if e.endsZone() {
+		return append(do(nft.Drop), nft.Rule{nft.Accept.Do()})
+	}
+	return do(nft.Drop)
 }
 
 // conditions returns a rule's modelled conditions as disjoint alternatives.
@@ -162,6 +175,9 @@ func (c *copier) conditions(r rule) []nft.Rule {
 			for _, before := range alternatives {
 				product = append(product, slices.Concat(before, option))
 			}
+		}
+		if len(product) == 0 {
+			return nil // later matches may have addresses of the other family
 		}
 		alternatives = product
 	}
@@ -195,7 +211,9 @@ func (c *copier) options(m match) (options []nft.Rule) {
 	isAddress := m.field == source || m.field == destination
 
 	switch {
-	case m.field == family || m.field == outLink: // constants: input has no output link
+	case m.field == rate:
+		return []nft.Rule{nil}
+	case m.field == family || m.field == outLink || m.field == constant: // input has no output link
 		isOwn := func(s span) bool { return m.field == family && bytes.Equal(s.first, []byte{byte(c.family.Table)}) }
 		if slices.ContainsFunc(m.spans, isOwn) == m.negated {
 			return nil

@@ -3,6 +3,7 @@ package firewall
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"net"
 	"net/netip"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/network/nft"
 )
@@ -39,14 +41,22 @@ var (
 		{nftables.TableFamilyIPv6, 6}: protocol, {nftables.TableFamilyIPv6, 8}: source, {nftables.TableFamilyIPv6, 24}: destination,
 	}
 	metaFields = map[expr.MetaKey]field{
-		expr.MetaKeyNFPROTO: family, expr.MetaKeyL4PROTO: protocol, expr.MetaKeyMARK: tag,
+		expr.MetaKeyNFPROTO: family, expr.MetaKeyL4PROTO: protocol, expr.MetaKeyMARK: tag, expr.MetaKeyPKTTYPE: packetType,
 		expr.MetaKeyIIFNAME: inName, expr.MetaKeyIIF: inIndex, expr.MetaKeyOIFNAME: outLink, expr.MetaKeyOIF: outLink,
 	}
-	conntrackFields = map[expr.CtKey]field{expr.CtKeySTATE: state, expr.CtKeySTATUS: tag, expr.CtKeyMARK: tag}
+	conntrackFields = map[expr.CtKey]field{expr.CtKeySTATE: state, expr.CtKeySTATUS: status, expr.CtKeyMARK: tag}
 	verdicts        = map[expr.VerdictKind]verdict{
 		expr.VerdictAccept: accept, expr.VerdictDrop: drop, expr.VerdictReturn: back, expr.VerdictJump: jump, expr.VerdictGoto: goTo,
 	}
 )
+
+// constants has the values that fields have for every connection to this host.
+var constants = map[field][]byte{addressType: binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL), packetType: {unix.PACKET_HOST}}
+
+// translated is the mask of `ct status dnat`.
+var translated = binary.NativeEndian.AppendUint32(nil, 1<<5)
+
+var errCatchAll = errors.New("the set has a catch-all element")
 
 func (d *decoder) result() []rule {
 	if d.entries != nil {
@@ -65,7 +75,13 @@ func (d *decoder) decode(e expr.Any) {
 	case *expr.Verdict:
 		d.verdict, d.target = verdicts[e.Kind], e.Chain
 	case *expr.Target:
-		d.verdict = legacyTargets[e.Name]
+		d.verdict = targetVerdict(e.Name)
+	case *expr.Queue, *expr.SynProxy:
+		d.verdict = handOver
+	case *expr.Limit:
+		d.add(rate, false)
+	case *expr.Fib:
+		d.load(fibField(e))
 	case *expr.Match:
 		d.decodeExtension(e, addressSize(d.family))
 	case *expr.Payload:
@@ -76,6 +92,9 @@ func (d *decoder) decode(e expr.Any) {
 		d.load(conntrackFields[e.Key])
 	case *expr.Bitwise:
 		d.mask = e.Mask
+		if len(e.Mask) == 0 || slices.ContainsFunc(e.Xor, func(b byte) bool { return b != 0 }) { // another operation than "and"
+			d.loaded = unknown
+		}
 	case *expr.Cmp:
 		d.compare(e)
 	case *expr.Range:
@@ -98,6 +117,9 @@ func (d *decoder) payloadField(e *expr.Payload) field {
 	if e.Base == expr.PayloadBaseTransportHeader && e.Offset == 2 && e.Len == 2 {
 		return port
 	}
+	if e.Base == expr.PayloadBaseTransportHeader && e.Offset == 0 && e.Len == 4 {
+		return bothPorts
+	}
 	if e.Base == expr.PayloadBaseTransportHeader && e.Offset == 13 && e.Len == 1 {
 		return tcpFlags
 	}
@@ -106,6 +128,13 @@ func (d *decoder) payloadField(e *expr.Payload) field {
 		return unknown
 	}
 	return f
+}
+
+func fibField(e *expr.Fib) field {
+	if *e == (expr.Fib{Register: e.Register, FlagDADDR: true, ResultADDRTYPE: true}) {
+		return addressType
+	}
+	return unknown
 }
 
 func addressSize(f nftables.TableFamily) int {
@@ -125,6 +154,13 @@ func (d *decoder) compare(e *expr.Cmp) {
 		d.match(e.Op == expr.CmpOpGt, span{lowest, e.Data})
 	case d.loaded == state && d.mask != nil && bytes.Equal(e.Data, lowest): // state & bits != 0
 		d.match(!negated, exactly(d.mask...))
+	case d.loaded == status && bytes.Equal(d.mask, translated):
+		d.require(bytes.Equal(e.Data, lowest) != negated)
+		d.pending = false
+	case d.loaded == bothPorts && d.mask == nil && !negated && len(e.Data) == 4: // nft merges adjacent fields
+		d.opaque = true
+		d.loaded = port
+		d.match(false, exactly(e.Data[2:]...))
 	case d.loaded == tcpFlags:
 		d.setFlags(slices.Concat(d.mask, highest)[0], e.Data[0], negated)
 		d.pending = false
@@ -169,15 +205,17 @@ func (d *decoder) match(negated bool, spans ...span) {
 	wrongSize := size != 0 && slices.ContainsFunc(spans, func(s span) bool { return len(s.first) != size })
 
 	switch {
-	case d.loaded == tag:
+	case d.loaded == tag || d.loaded == status:
 		d.tagged = true
+	case constants[d.loaded] != nil && d.mask == nil:
+		d.require(contains(spans, constants[d.loaded]) != negated)
 	case d.loaded == state && !wrongSize && len(spans) > 0:
 		var bits uint32
 		for _, s := range spans {
 			bits |= binary.NativeEndian.Uint32(s.first)
 		}
 		d.setStates(bits, negated)
-	case d.loaded == unknown || d.loaded == state || d.loaded == tcpFlags || d.mask != nil || wrongSize:
+	case d.loaded == unknown || d.loaded >= state || d.mask != nil || wrongSize:
 		d.opaque = true
 	default:
 		d.add(d.loaded, negated, spans...)
@@ -197,7 +235,10 @@ func (d *decoder) lookup(e *expr.Lookup) {
 
 	byValue, err := readSet(d.sets, d.table, e.SetName)
 	switch {
-	case err != nil || e.DestRegister != 0: // a map to data
+	case err != nil && e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT:
+		d.verdict = handOver
+		d.opaque = true
+	case err != nil || e.DestRegister != unix.NFT_REG_VERDICT: // a map to data
 		d.opaque, d.loaded, d.pending = true, unknown, false
 	case !e.IsDestRegSet:
 		d.match(e.Invert, byValue[""]...)
@@ -223,8 +264,9 @@ func readSet(conn *nftables.Conn, table nft.TableID, name string) (map[string][]
 		return nil, err
 	}
 
-	// Skip the catch-all element.
-	elements = slices.DeleteFunc(elements, func(e nftables.SetElement) bool { return len(e.Key) == 0 })
+	if slices.ContainsFunc(elements, func(e nftables.SetElement) bool { return len(e.Key) == 0 }) {
+		return nil, errCatchAll
+	}
 	slices.SortFunc(elements, func(a, b nftables.SetElement) int { return bytes.Compare(a.Key, b.Key) })
 	var ends [][]byte // an interval ends before the next of these
 	for _, e := range elements {

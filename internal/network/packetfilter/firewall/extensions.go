@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
+	"golang.org/x/sys/unix"
 )
 
 // decodeExtension adds a match of iptables-nft to the rule.
@@ -26,8 +28,21 @@ func (r *rule) decodeExtension(m *expr.Match, addressSize int) {
 		const byState, alias = uint16(xt.ConntrackState), 1 << 13 // XT_CONNTRACK_STATE_ALIAS stands for `-m state`
 		r.opaque = r.opaque || info.MatchFlags&^alias != byState
 		r.setStates(uint32(info.StateMask), info.InvertFlags&byState != 0) // the usual states have the same bits in nftables
+	case *xt.AddrTypeV1:
+		const inverted = 2 // XT_ADDRTYPE_INVERT_DEST
+		if info.Source != 0 || info.Flags&^inverted != 0 {
+			r.opaque = true
+		} else {
+			r.require((info.Dest&uint16(xt.AddrTypeLocal) != 0) != (info.Flags == inverted))
+		}
 	case *xt.Unknown:
 		switch {
+		case m.Name == "limit":
+			r.add(rate, false)
+		case m.Name == "pkttype" && len(*info) >= 8: // struct xt_pkttype_info: the type, and whether it is inverted
+			r.require((binary.NativeEndian.Uint32(*info) == unix.PACKET_HOST) != (binary.NativeEndian.Uint32((*info)[4:]) != 0))
+		case m.Name == "rt" && selectsSourceRouting(*info):
+			r.require(false)
 		case m.Name == "mark" || m.Name == "connmark":
 			r.tagged = true
 		case m.Name == "multiport" && m.Rev == 1:
@@ -40,6 +55,27 @@ func (r *rule) decodeExtension(m *expr.Match, addressSize int) {
 	default:
 		r.opaque = true
 	}
+}
+
+// selectsSourceRouting reports whether a struct ip6t_rt asks for the routing header of type 0, which ufw drops. So does the
+// kernel that delivers a packet (RFC 5095).
+func selectsSourceRouting(data []byte) bool {
+	const flagsAt, byType = 16, 1 // IP6T_RT_TYP; the inverted flags follow
+	return len(data) > flagsAt+1 && binary.NativeEndian.Uint32(data) == 0 && data[flagsAt]&byType != 0 && data[flagsAt+1] == 0
+}
+
+var (
+	decidingTargets = map[string]verdict{"ACCEPT": accept, "DROP": drop, "REJECT": drop, "RETURN": back, "LOG": logOnly, "NFLOG": logOnly}
+	// passingTargets are the other targets of iptables after which a packet goes on to the next rule.
+	passingTargets = strings.Fields(`AUDIT CHECKSUM CLASSIFY CONNMARK CONNSECMARK DSCP ECN HL HMARK IDLETIMER LED MARK RATEEST SECMARK
+		SET TCPMSS TCPOPTSTRIP TEE TOS TRACE TTL`)
+)
+
+func targetVerdict(name string) verdict {
+	if v, known := decidingTargets[name]; known || slices.Contains(passingTargets, name) {
+		return v
+	}
+	return handOver
 }
 
 // addIPSet decodes a struct xt_set_info: index, dimensions and flags. The options that follow it are not modelled.

@@ -3,10 +3,13 @@
 //
 //	Read, ParseLegacy ─▶ Table ─▶ Plan: where the cluster's accept rules belong
 //	                           └▶ Lists.Inputs ─▶ Bans: the input rules that must also guard pods
-//	                                           └▶ Blocks: whether those rules close a port
+//	                                           └▶ Judge: whether those rules close a port
+//
+// The model knows a fixed list of conditions. A rule with any other fails closed; see effectOf and ADR 45.
 package firewall
 
 import (
+	"bytes"
 	"cmp"
 	"net/netip"
 	"slices"
@@ -21,6 +24,8 @@ import (
 type Table struct {
 	ID     nft.TableID
 	Chains map[string]*Chain
+	legacy bool // it is in ip_tables
+	opened bool // it has accept rules of a cluster; set by Lists.Inputs
 }
 
 // Chain is a chain of a Table.
@@ -48,7 +53,7 @@ type rule struct {
 	states uint32
 	// opaque is set if the rule has conditions that are not modelled.
 	opaque bool
-	// tagged is set if the rule matches only packets that this host has marked or translated.
+	// tagged is set if the rule matches only packets that this host has marked.
 	tagged  bool
 	verdict verdict
 	target  string // the chain of a jump or goTo
@@ -62,6 +67,7 @@ const (
 	accept
 	drop        // or reject
 	zoneDefault // the drop that ends a zone of firewalld; see markZones
+	handOver    // to a program, or to a target that we do not know
 	back        // return
 	jump
 	goTo
@@ -79,9 +85,17 @@ const (
 	inName
 	inIndex
 	outLink
-	state    // becomes rule.states
-	tcpFlags // becomes rule.states or rule.opaque
-	tag      // becomes rule.tagged
+	rate     // a rate limit for all clients together; it has no spans
+	constant // the same for every connection to this host; see rule.require
+
+	// The fields from here on exist only while a rule is decoded.
+	state       // becomes rule.states
+	tcpFlags    // becomes rule.states or rule.opaque
+	tag         // becomes rule.tagged
+	status      // becomes a constant or rule.tagged
+	addressType // of the destination; becomes a constant
+	packetType  // becomes a constant
+	bothPorts   // becomes port and rule.opaque
 )
 
 // match compares a field with a list of alternatives.
@@ -97,6 +111,14 @@ type span struct{ first, last []byte }
 
 func exactly(value ...byte) span { return span{value, value} }
 
+// contains reports whether a value is in one of the spans. A span that is shorter than the value is a prefix.
+func contains(spans []span, value []byte) bool {
+	return value != nil && slices.ContainsFunc(spans, func(s span) bool {
+		compared := value[:min(len(value), len(s.first))]
+		return bytes.Compare(s.first, compared) <= 0 && bytes.Compare(compared, s.last) <= 0
+	})
+}
+
 func portSpan(first, last uint16) span {
 	return span{[]byte{byte(first >> 8), byte(first)}, []byte{byte(last >> 8), byte(last)}}
 }
@@ -109,6 +131,9 @@ func prefixSpan(p netip.Prefix) span {
 func (r *rule) add(f field, negated bool, spans ...span) {
 	r.matches = append(r.matches, match{field: f, negated: negated, spans: spans})
 }
+
+// require adds a condition that is met either by all connections to a plain listener of this host, or by none.
+func (r *rule) require(met bool) { r.add(constant, met) }
 
 func (r *rule) addList(f field, negated bool, id listID) {
 	r.matches = append(r.matches, match{field: f, negated: negated, list: &id})
@@ -124,13 +149,17 @@ func (r *rule) setStates(bits uint32, negated bool) {
 	r.states = bits
 }
 
-// setFlags adds a condition on TCP flags. The only one that is modelled selects the segment that opens a connection.
+// setFlags adds a condition on TCP flags. The model knows only whether it selects the segment that opens a connection.
 func (r *rule) setFlags(mask, value byte, negated bool) {
 	const syn, ack = 0x02, 0x10
 	matches := func(flags byte) bool { return (flags&mask == value) != negated }
-	if matches(syn) && !matches(ack) {
+	switch {
+	case !matches(syn):
+		r.setStates(expr.CtStateBitNEW, true)
+		r.opaque = true
+	case !matches(ack):
 		r.setStates(expr.CtStateBitNEW, false)
-	} else {
+	default:
 		r.opaque = true
 	}
 }

@@ -20,7 +20,7 @@ var (
 	legacyHooks = map[string]nftables.ChainHook{
 		"INPUT": *nftables.ChainHookInput, "FORWARD": *nftables.ChainHookForward, "OUTPUT": *nftables.ChainHookOutput,
 	}
-	legacyTargets   = map[string]verdict{"ACCEPT": accept, "DROP": drop, "REJECT": drop, "RETURN": back, "LOG": logOnly, "NFLOG": logOnly}
+	legacyMatches   = strings.Fields("tcp udp multiport conntrack state comment mark connmark set limit addrtype pkttype rt")
 	legacyProtocols = map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP, "sctp": unix.IPPROTO_SCTP}
 	legacyStates    = map[string]uint32{
 		"NEW": expr.CtStateBitNEW, "ESTABLISHED": expr.CtStateBitESTABLISHED, "RELATED": expr.CtStateBitRELATED,
@@ -29,7 +29,7 @@ var (
 
 // ParseLegacy parses the filter table of ip_tables, as `iptables -S` prints it.
 func ParseLegacy(f *nft.Family, listing string) Table {
-	t := Table{ID: nft.TableID{Family: f.Table, Name: "filter"}, Chains: map[string]*Chain{}}
+	t := Table{ID: nft.TableID{Family: f.Table, Name: "filter"}, Chains: map[string]*Chain{}, legacy: true}
 	for line := range strings.Lines(listing) {
 		words := legacyWord.FindAllString(line, -1)
 		if len(words) < 2 {
@@ -52,6 +52,9 @@ func ParseLegacy(f *nft.Family, listing string) Table {
 }
 
 func (t Table) parseRule(words []string) (r rule) {
+	if i := slices.Index(words, "rt"); i > 0 && words[i-1] == "-m" && !slices.Contains(words, "--rt-type") {
+		r.opaque = true // it matches any routing header
+	}
 	for i := 0; i+1 < len(words); i++ {
 		option, value, negated := words[i], words[i+1], i > 0 && words[i-1] == "!"
 		switch {
@@ -63,7 +66,7 @@ func (t Table) parseRule(words []string) (r rule) {
 			r.verdict, r.target = jump, value
 			return r
 		case option == "-j":
-			r.verdict = legacyTargets[value]
+			r.verdict = targetVerdict(value)
 			return r
 		case option == "--match-set" && i+2 < len(words) && words[i+2] == "src":
 			r.addList(source, negated, listID{name: value, size: addressSize(t.ID.Family)})
@@ -84,7 +87,18 @@ func (t Table) parseRule(words []string) (r rule) {
 func (r *rule) parseOption(option, value string, negated bool) bool {
 	switch option {
 	case "-m":
-		return slices.Contains([]string{"tcp", "udp", "multiport", "conntrack", "state", "comment", "mark", "connmark", "set"}, value)
+		return slices.Contains(legacyMatches, value)
+	case "--limit", "--limit-burst":
+		r.add(rate, false)
+	case "--dst-type":
+		r.require(slices.Contains(strings.Split(value, ","), "LOCAL") != negated)
+	case "--pkt-type":
+		r.require((value == "unicast") != negated)
+	case "--rt-type":
+		if value != "0" || negated {
+			return false
+		}
+		r.require(false) // see selectsSourceRouting
 	case "--comment":
 		r.comment = strings.Trim(value, `"`)
 	case "--mark":

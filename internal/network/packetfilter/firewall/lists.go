@@ -66,6 +66,7 @@ func (l *Lists) Inputs(tables []Table) (inputs []Table) {
 			}
 			filled := &Chain{Name: c.Name, Hook: c.Hook, PolicyDrop: c.PolicyDrop}
 			chains[c.Name] = filled
+			t.opened = t.opened || slices.ContainsFunc(c.rules, rule.isProas)
 			for _, r := range t.markZones(c.rules) {
 				filled.rules = append(filled.rules, l.fill(r, used).withinLimits())
 				visit(t.Chains[r.target])
@@ -77,7 +78,8 @@ func (l *Lists) Inputs(tables []Table) (inputs []Table) {
 				visit(c)
 			}
 		}
-		inputs = append(inputs, Table{t.ID, chains})
+		t.Chains = chains
+		inputs = append(inputs, t)
 	}
 	l.cache = used
 	return inputs

@@ -83,15 +83,28 @@ func (t Table) readRules(netNS int, sets *nftables.Conn) error {
 	return nil
 }
 
+// namedObjects has the expressions that references to objects stand for, by the object's type in network byte order.
+var namedObjects = map[string]expr.Any{
+	string([]byte{0, 0, 0, unix.NFT_OBJECT_COUNTER}):  &expr.Counter{},
+	string([]byte{0, 0, 0, unix.NFT_OBJECT_LIMIT}):    &expr.Limit{},
+	string([]byte{0, 0, 0, unix.NFT_OBJECT_SYNPROXY}): &expr.SynProxy{},
+}
+
 // expression returns nil for an expression that is not modelled.
 func expression(f nftables.TableFamily, fields map[uint16][]byte) (e expr.Any) {
 	switch unix.ByteSliceToString(fields[unix.NFTA_EXPR_NAME]) {
 	case "counter":
 		return &expr.Counter{}
 	case "objref":
-		if slices.Equal(attributes(fields[unix.NFTA_EXPR_DATA])[unix.NFTA_OBJREF_IMM_TYPE], []byte{0, 0, 0, unix.NFT_OBJECT_COUNTER}) {
-			return &expr.Counter{}
-		}
+		return namedObjects[string(attributes(fields[unix.NFTA_EXPR_DATA])[unix.NFTA_OBJREF_IMM_TYPE])]
+	case "limit":
+		return &expr.Limit{}
+	case "queue":
+		return &expr.Queue{}
+	case "synproxy":
+		return &expr.SynProxy{}
+	case "fib":
+		e = &expr.Fib{}
 	case "log":
 		return &expr.Log{}
 	case "reject":
@@ -115,8 +128,8 @@ func expression(f nftables.TableFamily, fields map[uint16][]byte) (e expr.Any) {
 		e = &expr.Lookup{}
 	case "match":
 		e = &expr.Match{}
-	case "target":
-		e = &expr.Target{}
+	case "target": // its options do not matter, and the library cannot decode all
+		return &expr.Target{Name: unix.ByteSliceToString(attributes(fields[unix.NFTA_EXPR_DATA])[unix.NFTA_TARGET_NAME])}
 	}
 	if e == nil || expr.Unmarshal(byte(f), fields[unix.NFTA_EXPR_DATA], e) != nil {
 		return nil

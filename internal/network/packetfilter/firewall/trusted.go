@@ -27,19 +27,17 @@ func GuardHost(result *nft.Table, f *nft.Family, tables []Table, links []string)
 	zoneless := tables[i].withoutLinks(links)
 
 	for _, c := range zoneless.inputChains(f) {
-		for _, a := range aspects {
-			copies := copier{from: zoneless, aspect: a, family: f, to: nft.NewChange(result.ID), id: nft.Hash(TrustedZone, c.Name, a)}
-			enter := nft.Goto(copies.policyChain(c)).Do()
+		copies := copier{from: zoneless, family: f, to: nft.NewChange(result.ID), id: nft.Hash(TrustedZone, c.Name)}
+		enter := nft.Goto(copies.policyChain(c)).Do()
 
-			// This priority follows the chains that set the mark.
-			hook := nft.Hook{Type: nftables.ChainTypeFilter, Number: *nftables.ChainHookInput, Priority: *nftables.ChainPriorityFilter}
-			guard := nft.Chain{Name: "cluster-" + copies.id, Hook: &hook}
-			for _, link := range links {
-				guard.Rules = append(guard.Rules, nft.Rule{nft.FromLink(link), nft.Unmarked(nft.AcceptMark), nft.FirstPacket(), enter})
-			}
-			if copies.to.PutChain(guard); copies.drops {
-				result.Apply(copies.to)
-			}
+		// This priority follows the chains that set the mark.
+		hook := nft.Hook{Type: nftables.ChainTypeFilter, Number: *nftables.ChainHookInput, Priority: *nftables.ChainPriorityFilter}
+		guard := nft.Chain{Name: "cluster-" + copies.id, Hook: &hook}
+		for _, link := range links {
+			guard.Rules = append(guard.Rules, nft.Rule{nft.FromLink(link), nft.Unmarked(nft.AcceptMark), nft.FirstPacket(), enter})
+		}
+		if copies.to.PutChain(guard); copies.drops {
+			result.Apply(copies.to)
 		}
 	}
 }
@@ -65,7 +63,8 @@ func (t Table) withoutLinks(links []string) Table {
 		rest.rules = slices.DeleteFunc(slices.Clone(c.rules), func(r rule) bool { return slices.ContainsFunc(links, r.namesLink) })
 		chains[name] = &rest
 	}
-	return Table{t.ID, chains}
+	t.Chains = chains
+	return t
 }
 
 // namesLink reports whether the rule is for exactly that input link, or that pattern.

@@ -2,11 +2,15 @@ package localhost
 
 import (
 	"net"
+	"net/netip"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/portowner"
 	"github.com/proa-project/proa/internal/sys/heldsocket"
 )
 
@@ -36,9 +40,9 @@ func TestPortsOfHostNetworkPodsAreFreed(t *testing.T) {
 	if canBindWildcard("80") {
 		t.Error("that pod is gone, but nothing listens")
 	}
-	f.Reserve(map[Port]bool{{v1.ProtocolTCP, 80}: true})
+	f.Reserve(wanting(nodemeta.HostNetwork, 80))
 	want("another pod declares the port", 8080, "80")
-	f.Reserve(map[Port]bool{{v1.ProtocolTCP, 80}: true, {v1.ProtocolTCP, 8080}: true})
+	f.Reserve(wanting(nodemeta.HostNetwork, 80, 8080))
 	want("it declares the fallback too", 0, "8080")
 }
 
@@ -48,8 +52,34 @@ func TestPodsInAnotherNamespaceFreeNoPort(t *testing.T) {
 	defer f.Close()
 	routes := route(v1.ProtocolTCP, 80, "127.0.0.2")
 	routes[0].Direct = true
-	f.Reserve(map[Port]bool{routes[0].Port: true})
+	f.Reserve(wanting(nodemeta.HostNetwork, 80))
 	if err := f.Set("default/web", routes); err != nil || canBindWildcard("80") {
 		t.Errorf("port 80 is not served: %v", err)
+	}
+}
+
+func wanting(kind nodemeta.PortKind, ports ...uint16) (claims []portowner.Claim) {
+	for _, port := range ports {
+		c := portowner.Claim{Kind: kind, Name: "other", Addr: netip.IPv4Unspecified(), Protocol: v1.ProtocolTCP, Port: port}
+		claims = append(claims, c)
+	}
+	return claims
+}
+
+func TestARelayYieldsToEveryOtherKindOfClaim(t *testing.T) {
+	routes := route(v1.ProtocolTCP, 5432, "127.0.0.2")
+	f := forwarder(t, "default/web", routes)
+	for _, kind := range portowner.Precedence[:slices.Index(portowner.Precedence, portowner.Relay)] {
+		losers := f.Reserve(wanting(kind, 5432))
+		err := f.Set("default/web", routes)
+		conflicts := f.Conflicts()
+		if len(losers) != 1 || err == nil || len(conflicts) != 1 || conflicts[0].Owner.Kind != kind || !canBindWildcard("5432") {
+			t.Errorf("%s: got the losers %v, the error %v and the conflicts %v; want the relay to lose", kind, losers, err, conflicts)
+		}
+
+		f.Reserve(nil)
+		if err := f.Set("default/web", routes); err != nil || len(f.Conflicts()) > 0 {
+			t.Errorf("after the %s has gone: got %v and %v, want the relay back", kind, err, f.Conflicts())
+		}
 	}
 }

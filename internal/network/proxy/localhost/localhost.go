@@ -68,13 +68,14 @@ type Forwarder struct {
 	binder hostnet.LocalBinder
 	flows  map[v1.Protocol]chan struct{} // a semaphore per protocol, so that idle UDP sessions cannot starve TCP
 
-	mu     sync.Mutex
-	relays map[Port]*portRelay
-	failed map[string]string // the error of the last Set call, by Service
+	mu        sync.Mutex
+	relays    map[Port]*portRelay
+	failed    map[string]string               // the error of the last Set call, by Service
+	conflicts map[string][]portowner.Conflict // those among its causes
 
-	sharesPorts bool                  // whether hostNetwork pods are in the network namespace that is served
-	reserved    map[Port]bool         // see Reserve
-	holds       portowner.Holds[Port] // by the port on localhost
+	sharesPorts bool                       // whether hostNetwork pods are in the network namespace that is served
+	rivals      map[Port][]portowner.Claim // see Reserve
+	holds       portowner.Holds[Port]      // by the port on localhost
 }
 
 type portRelay struct {
@@ -94,7 +95,10 @@ func New(socket SocketFunc, held heldsocket.Group) *Forwarder {
 	}
 	flows := map[v1.Protocol]chan struct{}{v1.ProtocolTCP: make(chan struct{}, maxConnections), v1.ProtocolUDP: make(chan struct{}, maxSessions)}
 	binder := hostnet.LocalBinder{Socket: socket, Held: held}
-	return &Forwarder{binder: binder, flows: flows, relays: map[Port]*portRelay{}, failed: map[string]string{}, sharesPorts: sharesPorts}
+	return &Forwarder{
+		binder: binder, flows: flows, sharesPorts: sharesPorts,
+		relays: map[Port]*portRelay{}, failed: map[string]string{}, conflicts: map[string][]portowner.Conflict{},
+	}
 }
 
 // Set replaces a Service's routes, and returns an error if any route cannot be served. If another Service still holds
@@ -110,12 +114,16 @@ func (f *Forwarder) Set(service string, routes []Route) error {
 		}
 	}
 	var failed error
+	delete(f.conflicts, service)
 	for _, route := range routes {
 		target := netip.AddrPortFrom(route.Target, route.Number)
 		r := f.relayFor(route)
 		if r == nil {
 			var err error
-			if r, err = f.open(route.Port, target); err != nil {
+			if r, err = f.open(service, route.Port, target); err != nil {
+				if lost, ok := errors.AsType[lostError](err); ok {
+					f.conflicts[service] = append(f.conflicts[service], lost.Conflict)
+				}
 				failed = cmp.Or(failed, fmt.Errorf("port %d/%s is not served on localhost: %w", route.Number, route.Protocol, err))
 				continue
 			}
@@ -141,7 +149,7 @@ func (f *Forwarder) Failures() map[string]string {
 	return maps.Clone(f.failed)
 }
 
-func (f *Forwarder) open(port Port, target netip.AddrPort) (*portRelay, error) {
+func (f *Forwarder) open(service string, port Port, target netip.AddrPort) (*portRelay, error) {
 	if len(f.relays) >= maxPorts {
 		return nil, fmt.Errorf("the limit of %d ports is reached", maxPorts)
 	}
@@ -154,8 +162,7 @@ func (f *Forwarder) open(port Port, target netip.AddrPort) (*portRelay, error) {
 	}
 	var err error
 	for _, local := range candidates {
-		if f.reserved[Port{port.Protocol, local}] {
-			err = errReserved
+		if err = f.checkRivals(service, Port{port.Protocol, local}); err != nil {
 			continue
 		}
 		r := &portRelay{Forward: Forward{Port: port, Local: local}, flows: f.flows[port.Protocol]}
@@ -163,7 +170,9 @@ func (f *Forwarder) open(port Port, target netip.AddrPort) (*portRelay, error) {
 		if err = f.listen(r); err == nil {
 			return r, nil
 		}
-		if !errors.Is(err, unix.EADDRINUSE) && !errors.Is(err, unix.EACCES) {
+		if errors.Is(err, unix.EADDRINUSE) {
+			err = lostToProcess(service, Port{port.Protocol, local}, err)
+		} else if !errors.Is(err, unix.EACCES) {
 			break
 		}
 	}

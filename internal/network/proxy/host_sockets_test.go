@@ -1,0 +1,45 @@
+package proxy
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/portowner"
+)
+
+func TestWhichSocketsOfTheHostAServiceOpens(t *testing.T) {
+	const endpoint, published = "{192.0.2.1:80 TCP false}", "{203.0.113.2:80 TCP true}"
+	for name, c := range map[string]struct {
+		change   func(*v1.Service, *Node)
+		endpoint string
+		want     string
+	}{
+		"a public load balancer at its pod's port": {func(*v1.Service, *Node) {}, "192.0.2.1", "[" + endpoint + " " + published + "]"},
+		"a private one":              {func(_ *v1.Service, n *Node) { n.Public = false }, "192.0.2.1", "[" + endpoint + "]"},
+		"one that has its port":      {func(_ *v1.Service, n *Node) { n.Rivals = nil }, "192.0.2.1", "[" + endpoint + "]"},
+		"an endpoint elsewhere":      {func(*v1.Service, *Node) {}, "192.0.2.9@there", "[]"},
+		"a pod with its own network": {func(*v1.Service, *Node) {}, "10.42.0.7", "[]"},
+		"one with source ranges": {
+			func(s *v1.Service, _ *Node) { s.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"} },
+			"192.0.2.1", "[" + endpoint + "]",
+		},
+	} {
+		s, node := service("s", "10.43.0.1", balancer()), here
+		s.Status.LoadBalancer.Ingress = s.Status.LoadBalancer.Ingress[:1]
+		s.Status.Conditions = []metav1.Condition{{Type: nodeAddressesCondition, Message: "192.0.2.1"}}
+		pod := portowner.Claim{Kind: nodemeta.HostNetwork, Addr: netip.IPv4Unspecified(), Protocol: v1.ProtocolTCP, Port: 80}
+		node.Public = true
+		node.HostAddresses = []netip.Addr{netip.MustParseAddr("203.0.113.2")}
+		node.Rivals = map[ProtocolPort][]portowner.Claim{portOf(pod): {pod}}
+		c.change(s, &node)
+
+		if got := fmt.Sprint(Compile(s, slicesFor([]string{c.endpoint}), node).HostSockets); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
