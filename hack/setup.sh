@@ -17,6 +17,7 @@
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
 #   setup.sh etcd-server      Debian 13's etcd, unpacked in bin/etcd
 #   setup.sh dockerd          Debian 13's Docker, unpacked in bin/docker so that no service starts
+#   setup.sh firewalls        ufw and firewalld, both disabled, and Debian 13's firewalld, unpacked in bin/firewalld
 #   setup.sh runsc            Debian 13's gVisor, unpacked in bin/runsc
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
@@ -59,6 +60,7 @@ for what in "$@"; do
     kernel-tools) want ps procps; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
     dockerd) want runc; want iptables; want curl ;;
+    firewalls) want ufw; want firewalld; services[ufw]=ufw; services[firewalld]=firewalld ;;
     spark) want java default-jre-headless ;;
     haproxy) want haproxy; services[haproxy]=haproxy ;;
     igzip) want igzip isal ;;
@@ -82,7 +84,7 @@ fi
 if [[ " $* " = *" cross "* && ! -e /usr/aarch64-linux-gnu/include/stdlib.h ]]; then
   missing+=(libc6-dev-arm64-cross)
 fi
-if [[ " $* " =~ \ (test|dockerd|etcd-server|runsc|debian-archive-keyring)\  && ! -e /usr/share/keyrings/debian-archive-keyring.gpg && -e /etc/debian_version ]]; then
+if [[ " $* " =~ \ (test|dockerd|etcd-server|firewalls|runsc|debian-archive-keyring)\  && ! -e /usr/share/keyrings/debian-archive-keyring.gpg && -e /etc/debian_version ]]; then
   missing+=(debian-archive-keyring) # Ubuntu lacks it, and these download Debian's packages
 fi
 if [[ " $* " = *" test "* || " $* " = *" busybox "* ]]; then
@@ -173,6 +175,7 @@ for what in "$@"; do
   case $what in
     dockerd) from_trixie docker usr/libexec/docker/cli-plugins/docker-buildx docker.io docker-cli docker-buildx containerd ;;
     etcd-server) from_trixie etcd usr/bin/etcd etcd-server ;;
+    firewalls) from_trixie firewalld usr/sbin/firewalld firewalld python3-{firewall,nftables} libnftables1 libnftnl11 libc6 libxtables12 ;;
     runsc) from_trixie runsc usr/bin/runsc runsc ;;
   esac
 done

@@ -197,6 +197,10 @@ placement-test: setup bin/proa-image.tar
 	@hack/setup.sh test dockerd
 	PROA_TEST_PLACEMENTS=1 go test -vet=off -count=1 -timeout 40m -v ./test/suites/hosts -run '$(or $(value FOCUS),TestPlacements)'
 
+firewall-test: setup build
+	@hack/setup.sh test firewalls
+	PROA_TEST_FIREWALLS=1 go test -vet=off -count=1 -timeout 40m -v ./test/suites/hosts -run 'TestFirewalls/$(value FOCUS)'
+
 driver-test: setup bin/proa-image.tar
 	@hack/setup.sh test dockerd
 	for driver in docker podman; do PROA_TEST_DRIVER=$$driver go test -vet=off -count=1 -timeout 30m -v ./test/suites/hosts \

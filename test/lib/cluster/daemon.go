@@ -43,6 +43,9 @@ func (h *Host) SetUp(script string) error {
 	return nil
 }
 
+// MakeEtcPrivate lets scripts change the /etc of a host that is on, as a laptop's can.
+func (h *Host) MakeEtcPrivate() error { return h.SetUp(privateEtc) }
+
 // privateEtc lets a script change /etc, and configures podman for a host without systemd.
 const privateEtc = `
 mkdir -p /run/etc/upper /run/etc/work; mkdir -m 1777 /var/tmp
