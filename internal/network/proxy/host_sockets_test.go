@@ -3,6 +3,7 @@ package proxy
 import (
 	"fmt"
 	"net/netip"
+	"os/exec"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/portowner"
+	"github.com/proa-project/proa/internal/network/netnstest"
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 func TestWhichSocketsOfTheHostAServiceOpens(t *testing.T) {
@@ -40,6 +43,26 @@ func TestWhichSocketsOfTheHostAServiceOpens(t *testing.T) {
 
 		if got := fmt.Sprint(Compile(s, slicesFor([]string{c.endpoint}), node).HostSockets); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestOtherNodesGetTheMarksForAnEndpointOnTheHost(t *testing.T) {
+	w := newTables(t, 1)
+	w.Serve(w.Path, "hostNetwork", netnstest.NodeAddr+":80")
+	firewall := fmt.Sprintf(`add table inet host; add chain inet host input { type filter hook input priority 0; policy drop; }
+		add rule inet host input meta mark & %#x != 0 accept`, nft.OutsideMark)
+	w.Within(w.Path, exec.Command("nft", firewall).Run)
+
+	for _, isNode := range []bool{false, true, false} {
+		hosts := map[netip.Addr]bool{}
+		if isNode {
+			hosts[netip.MustParseAddr(netnstest.OutsideAddr)] = true
+		}
+		w.models[0].setOtherHosts(hosts)
+		w.put(service("s", "10.43.0.1"), netnstest.NodeAddr)
+		if _, _, err := netnstest.Ask(w.Outside, netnstest.NodeAddr+":80"); (err == nil) != isNode {
+			t.Errorf("from a node: %t, got the error %v", isNode, err)
 		}
 	}
 }
