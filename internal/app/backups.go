@@ -22,6 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/runtime/registry"
 	"github.com/proa-project/proa/internal/sys/wallclock"
 )
 
@@ -135,12 +136,16 @@ func (s *system) writeOffsiteBackup(
 }
 
 // noteBackup is the Stored of the schedule.
-func (s *system) noteBackup(ctx context.Context, began time.Time, claims []backup.Claim) {
+func (s *system) noteBackup(ctx context.Context, began time.Time, claims []backup.Claim) string {
 	access, err := connect.Local(ctx, s.layout)
-	if err == nil {
-		err = volumes.NoteBackup(ctx, access, began, claims)
-	}
 	if err != nil {
-		s.log.Warn("Failed to record a backup in its volumes", "err", err)
+		s.log.Warn("Failed to describe a backup", "err", err)
+		return ""
 	}
+
+	left, err := volumes.FindLeftOut(ctx, access, s.layout, registry.HasImages(s.layout))
+	if err := errors.Join(err, volumes.NoteBackup(ctx, access, began, claims)); err != nil {
+		s.log.Warn("Failed to describe a backup", "err", err)
+	}
+	return left.Summary()
 }

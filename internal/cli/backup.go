@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/runtime/registry"
 	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/filearg"
 	"github.com/proa-project/proa/internal/sys/filearg/stream"
@@ -71,8 +72,16 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if err != nil {
 		return err
 	}
+	if access.API != nil {
+		left, err := volumes.FindLeftOut(ctx, access, l, registry.HasImages(l))
+		if err != nil {
+			fmt.Fprintf(progress, "Warning: cannot list what the backup leaves out: %q\n", err)
+		}
+		reportOmissions(progress, l, left)
+	}
 	if opts.Volumes {
 		reportLeftOut(progress, l, claims)
+		reportUnowned(progress, volumes.UnownedIn(ctx, access, claims))
 		reportClaims(progress, claims, true)
 	}
 	if err := volumes.NoteBackup(ctx, access, began, claims); err != nil {

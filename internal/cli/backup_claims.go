@@ -3,15 +3,10 @@ package cli
 import (
 	"fmt"
 	"io"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/state/backup"
-	"github.com/proa-project/proa/internal/cluster/state/host"
-	"github.com/proa-project/proa/internal/cluster/state/userdata"
-	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // reportClaims prints how many volumes a backup has in each state, and names those that are not consistent.
@@ -55,28 +50,5 @@ func reportClaims(out io.Writer, claims []backup.Claim, withPause bool) {
 		fmt.Fprintf(out, "volumes: %s; the longest pause of a pod was %v\n", strings.Join(counts, ", "), pause)
 	case len(counts) > 0:
 		fmt.Fprintf(out, "volumes: %s\n", strings.Join(counts, ", "))
-	}
-}
-
-// reportLeftOut names the user's data in this host's data directories that a backup neither has nor records.
-func reportLeftOut(out io.Writer, l layout.Layout, claims []backup.Claim) {
-	for _, node := range append([]layout.Layout{l}, host.LocalNodes(l)...) {
-		// A local node is not asked for its storage directory unless the cluster has a volume there. After a restore, it
-		// may still hold those of newer claims.
-		recorded := backup.ClaimsOn(claims, filepath.Base(node.Data))
-		list := userdata.List
-		if node.Data == l.Data || slices.ContainsFunc(recorded, backup.Claim.Saved) {
-			list = userdata.Others
-		}
-
-		items, err := list(node, nil)
-		for _, item := range items {
-			if !slices.ContainsFunc(claims, func(c backup.Claim) bool { return c.Volume == item.Name }) {
-				fmt.Fprintln(out, "not in the backup:", item)
-			}
-		}
-		if err != nil {
-			fmt.Fprintf(out, "Warning: cannot list what the backup leaves out: %q\n", err)
-		}
 	}
 }

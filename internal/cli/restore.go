@@ -131,7 +131,7 @@ func printRestored(ctx context.Context, out io.Writer, c lifecycle.RestoreConfig
 	reportData(out, done)
 	reportVolumesDir(ctx, out, c)
 	if done.Unused != "" {
-		fmt.Fprintf(out, "files that predate the cluster are unchanged, but differ from the backup's: "+
+		fmt.Fprintf(out, "this host's credentials and files that predate the cluster are unchanged, but some differ from the backup's: "+
 			"compare them with those in %s before you start\n", done.Unused)
 	}
 	if !c.SettingsOnly {

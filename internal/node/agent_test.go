@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/loop"
 	"github.com/proa-project/proa/internal/node/podlife"
 	"github.com/proa-project/proa/internal/runtime/crifake"
@@ -415,4 +416,46 @@ func TestRuntimeErrors(t *testing.T) {
 	f.eventually("ready all the same", func() bool { return f.ready("web") })
 	f.delete("web", 1)
 	f.eventually("gone all the same", func() bool { return f.get("web") == nil && f.nothingLeft() })
+}
+
+func TestARestoredPodStartsOverUnlessItHasKeptRunning(t *testing.T) {
+	t.Parallel()
+	for _, agentIsDown := range []bool{false, true} {
+		f := newFixture(t)
+		f.runtime.Script("job", crifake.Program{ExitAtOnce: true}, crifake.Program{})
+		f.start()
+		job := pod("job", v1.Container{Name: "job"})
+		job.Spec.RestartPolicy = v1.RestartPolicyNever
+		f.create(job)
+		f.create(pod("web", v1.Container{Name: "web"}))
+		f.eventually("the job's end", func() bool { return f.ready("web") && f.get("job").Status.Phase == v1.PodSucceeded })
+		web := f.get("web")
+
+		if agentIsDown {
+			f.kill()
+		}
+		for _, restored := range []*v1.Pod{web.DeepCopy(), job} {
+			restored.Annotations = map[string]string{pods.RestoredAnnotation: "now"}
+			if _, err := f.client.CoreV1().Pods("default").Update(t.Context(), restored, metav1.UpdateOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if agentIsDown {
+			f.start()
+		}
+		f.eventually("the job's second run", func() bool { return f.ready("job") })
+
+		// The restore counts only once.
+		f.kill()
+		for _, c := range f.containers() {
+			if c.Metadata.Name == "job" {
+				f.runtime.Exit(c.Id, 0)
+			}
+		}
+		f.start()
+		f.eventually("the job's second end", func() bool { return f.get("job").Status.Phase == v1.PodSucceeded })
+		if starts := len(f.runtime.Calls("StartContainer")); starts != 3 {
+			t.Errorf("agent down: %t: %d containers were started, want the job twice and web once", agentIsDown, starts)
+		}
+	}
 }

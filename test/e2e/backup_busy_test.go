@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -74,12 +75,24 @@ func TestBackupAndCopyOfABusyPodAreFromOneMoment(t *testing.T) {
 	s.apply("---" + busyObjects)
 	s.ready("db")
 
+	leftover := filepath.Join(s.cluster.Data, "nodes/worker-1/storage/pvc-left")
+	s.check(os.Mkdir(leftover, 0o700))
+	s.check(os.WriteFile(filepath.Join(s.cluster.Data, "notes.txt"), nil, 0o600))
+
 	file := filepath.Join(t.TempDir(), "backup")
 	out, err := s.cluster.Proa(t.Context(), "backup", file)
 	s.check(err)
 	s.contains(out, "volumes: 2 consistent, 1 excluded; the longest pause", "(claim default/tmp) on node worker-1",
 		"pod default/db: a restore does not run its hook")
+	s.contains(out, "no volume owns", "pvc-left on node worker-1", "notes.txt")
 	s.kubectl("exec", "db", "--", "test", "-e", "/a/post")
+
+	listing := regexp.MustCompile(`(?s)default/a +Bound +worker-1 +[0-9.]+ [KM]iB +1.0 MiB +\w+ ago .*default/tmp [^\n]* never .*pvc-left`)
+	s.until("proa volume ls shows the sizes, the backup and the leftover", func() bool {
+		out, err = s.cluster.Proa(t.Context(), "volume", "ls")
+		return err == nil && listing.MatchString(out)
+	})
+	s.check(os.Remove(leftover))
 
 	wantCountersTogether(t, newTemplateSession(t, harness.NewCluster, "--from", s.cluster.Data).start().cluster.Data)
 

@@ -133,6 +133,7 @@ func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 		r.stageState,
 		r.readState,
 		r.holdClaims,
+		r.markPods,
 		r.revokeJoinTokens,
 		r.revokeCredentials,
 		r.saveState,

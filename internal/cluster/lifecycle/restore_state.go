@@ -37,6 +37,7 @@ type storedResource struct{ name, dir string }
 var (
 	storedVolumes = storedResource{"persistentvolumes", "persistentvolumes"}
 	storedClaims  = storedResource{"persistentvolumeclaims", "persistentvolumeclaims"}
+	storedPods    = storedResource{"pods", "pods"}
 	storedNodes   = storedResource{"nodes", "minions"}
 	storedSecrets = storedResource{"secrets", "secrets"}
 )

@@ -108,7 +108,7 @@ func (u *undo) putBackState(ctx context.Context) error {
 	if err := cmp.Or(u.noteReplaced(), u.readState(ctx)); err != nil {
 		return err
 	}
-	return cmp.Or(u.revokeJoinTokens(ctx), u.saveState(ctx))
+	return cmp.Or(u.markPods(ctx), u.revokeJoinTokens(ctx), u.saveState(ctx))
 }
 
 // checkNotInstalling guards changes to the volumes of a local node, which the server's restore would replace again.

@@ -150,7 +150,7 @@ func (s *source) extract(ctx context.Context, dir string, localNodes bool) error
 		s.claims = info.Claims
 		return err
 	case s.lock != nil:
-		return errors.Join(s.copyFiles(ctx, dir, true), s.copyEncryption(dir))
+		return errors.Join(s.copyFiles(ctx, dir), s.copyEncryption(dir))
 	}
 	return s.receive(ctx, s.Layout, func(r io.Reader) (backup.Info, error) { return backup.Extract(r, dir) })
 }
@@ -176,14 +176,9 @@ func (s *source) receive(ctx context.Context, from layout.Layout, extract func(i
 	}
 }
 
-// copyFiles copies inherited entries to dir: either those that a backup would contain, or the others.
-func (s *source) copyFiles(ctx context.Context, dir string, inBackup bool) error {
-	if s.file != nil {
-		return nil
-	}
-	names, err := s.Names(func(name string) bool {
-		return layout.Is(name, layout.Inherited) && layout.Is(name, layout.Saved|layout.Rebuilt) == inBackup
-	})
+// copyFiles copies the inherited entries of a stopped cluster to dir.
+func (s *source) copyFiles(ctx context.Context, dir string) error {
+	names, err := s.Names(func(name string) bool { return layout.Is(name, layout.Inherited) })
 	if err != nil {
 		return err
 	}

@@ -29,9 +29,6 @@ func stage(ctx context.Context, c config.Config, src *source) (warnings []string
 	if err := src.extract(ctx, staging.Data, keepsLocalNodes(c)); err != nil {
 		return nil, err
 	}
-	if err := src.copyFiles(ctx, staging.Data, false); err != nil {
-		return nil, err
-	}
 	cluster, err := stageIdentity(c, staging, src.Data)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package layout
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -25,10 +26,17 @@ const (
 	Saved
 	// Rebuilt is not copied into every backup as it is, but a restore may write it.
 	Rebuilt
+	// Derived is in no backup, because proa recreates it or needs it no more.
+	Derived
+	// LeftOut is in no backup, although proa cannot recreate it. `proa backup` names it, as it does unknown files. Each entry is
+	// either Saved, Rebuilt, Derived or LeftOut.
+	LeftOut
 	// Recorded is in no backup, but a restore adds to it.
 	Recorded
 	// Identity is replaced even by a restore of only the settings.
 	Identity
+	// Supplemented is Saved, but a restore only adds the files that the host lacks. The host's may have been renewed since.
+	Supplemented
 	// Inherited is taken over by a copy of the cluster.
 	Inherited
 	// Dedicated is purged even if it is a mount point; then only of its OwnNames, if it has any.
@@ -65,47 +73,55 @@ const restoreSettings, provideAgain, rewritten = "`proa restore --settings`", "p
 // entries describes everything in a data directory; the first match applies. A purge deletes nothing else. The manual's
 // table and the list in the package's removal script are generated from it.
 var entries = []Entry{
-	{markerName, Early, "marks the directory as proa's, and lists earlier files and trusted users", "it is written again, without those lists"},
-	{writtenName, Early, "lists the settings files that proa has written, for example in a copy", "a purge keeps those files"},
+	{markerName, Early | Derived, "marks the directory as proa's, and lists earlier files and trusted users",
+		"it is written again, without those lists"},
+	{writtenName, Early | Derived, "lists the settings files that proa has written, for example in a copy", "a purge keeps those files"},
 	{"cluster.json", Saved | Identity | Inherited, "identity, node name, ports, address ranges, data format", restoreSettings},
 	{"settings.json", Rebuilt, "[saved settings](proa-yaml.md#saved-settings)", "pass the flags or proa.yaml to `proa up` again"},
 	{"pki/", Saved | Identity | Dedicated | Mixed, "CAs and the service account signing key", restoreSettings},
-	{"credentials.json", Early | Recorded, "issued and revoked [credentials](../guides/access.md)", "it is written again from etcd"},
-	{"kubeconfig kubeconfig-files.json", 0, "root's kubeconfig, and the list of users' kubeconfigs to renew", "`proa up`"},
+	{"credentials.json", Early | Recorded | Derived, "issued and revoked [credentials](../guides/access.md)", "it is written again from etcd"},
+	{"kubeconfig kubeconfig-files.json", Derived, "root's kubeconfig, and the list of users' kubeconfigs to renew", "`proa up`"},
 	{"etcd/", Rebuilt | Dedicated | Mixed, "all API objects",
 		"`proa restore latest` on a single server; otherwise [repair the server](../guides/runbook.md#rejoin-a-server)"},
 	{"storage/", Early | Rebuilt | Inherited | Dedicated | Mixed, "[`local-path` volumes](../guides/storage.md)",
 		"restore a [backup](../guides/backup.md)"},
 	{"local-nodes.yaml", Early | Saved | Inherited, "the list of [local nodes](../guides/local-nodes.md)", restoreSettings},
-	{"nodes/", Early | Mixed, "the data directories of local nodes", "they are recreated, without their volumes"},
+	{"nodes/", Early | Mixed | LeftOut, "the data directories of local nodes; backups have their volumes",
+		"they are recreated, without their volumes"},
 	{"registries.yaml proxy.yaml encryption.yaml", setting | Generated, "settings for [registries](../guides/images.md#registry-mirrors-and-tls), the HTTP proxy and [encryption](api-settings.md)", restoreSettings},
 	{"s3.yaml", Input | Saved, "the endpoint and credentials for [off-site backups](../guides/off-site-backups.md)", restoreSettings},
 	{"*.yaml", setting, "settings for [runtimes](../guides/runtimes.md), the [node](node-settings.md) and the [API server](api-settings.md)", restoreSettings},
 	{"addons/", setting, "[add-on manifests](#add-on-manifests)", restoreSettings},
 	{BuiltinAddon, setting | Generated, "the [ingress add-on](../guides/ingress.md)", "`proa up --addons ingress`"},
-	{"config.json .dockercfg", Input | Inherited, "the node's registry credentials", provideAgain},
-	{"*.crt *.key *.pem", Input | Inherited, "certificates and keys that the settings refer to", provideAgain},
-	{"certs/ credential-providers/ seccomp/", Input | Inherited, "more certificates, credential provider plugins, seccomp profiles", provideAgain},
-	{"manifests/", Input, "static pods of a local node or an ephemeral cluster", provideAgain},
+	{"config.json .dockercfg", setting | Supplemented, "the node's registry credentials", restoreSettings},
+	{"*.crt *.key *.pem", setting | Supplemented, "certificates and keys that the settings refer to", restoreSettings},
+	{"certs/ credential-providers/ seccomp/", setting | Supplemented,
+		"more certificates, credential provider plugins, seccomp profiles", restoreSettings},
+	{"manifests/", Input | LeftOut, "static pods of a local node or an ephemeral cluster", provideAgain},
 	{"image-archives/", Input | Rebuilt, "[images to import](../guides/images.md#air-gapped-hosts)", "`proa restore --settings FILE`; snapshots lack it"},
-	{"snapshots/", Early | Shared | Mixed, "[automatic snapshots](../guides/backup.md#automatic-snapshots)", "new ones are written"},
-	{"images/", Early | Dedicated | Mixed, "images, with links into the [image cache](../guides/images.md#the-image-cache); writable " +
-		"layers; the [built-in registry](../guides/development.md)", "images are pulled again, or must be pushed again"},
-	{"pods/", Early | Dedicated, "emptyDir volumes", "they are recreated empty, and unfinished pods start over"},
-	{"node/", Early | Dedicated | Mixed, "this host's state and [private host paths](../guides/local-nodes.md#private-host-paths)",
+	{"snapshots/", Early | Shared | Mixed | Derived, "[automatic snapshots](../guides/backup.md#automatic-snapshots)", "new ones are written"},
+	{"images/", Early | Dedicated | Mixed | LeftOut,
+		"images, with links into the [image cache](../guides/images.md#the-image-cache); writable " +
+			"layers; the [built-in registry](../guides/development.md)", "images are pulled again, or must be pushed again"},
+	{"pods/", Early | Dedicated | LeftOut, "emptyDir volumes", "they are recreated empty, and unfinished pods start over"},
+	{"node/", Early | Dedicated | Mixed | Derived, "this host's state and [private host paths](../guides/local-nodes.md#private-host-paths)",
 		"as for `pods/`"},
-	{"log/", Early | Dedicated | Mixed, "the logs of proa and its pods", "it is recreated empty"},
-	{"plugins/ plugins_registry/", Dedicated, "sockets and mounts of CSI and DRA drivers", "restart the drivers"},
-	{"replaced/ replaced.[0-9]*/", Early, "what restores have [set aside](../guides/backup.md#undoing-a-restore)",
+	{"log/", Early | Dedicated | Mixed | LeftOut, "the logs of proa and its pods", "it is recreated empty"},
+	{"plugins/ plugins_registry/", Dedicated | Derived, "sockets and mounts of CSI and DRA drivers", "restart the drivers"},
+	{"replaced/ replaced.[0-9]*/", Early | LeftOut, "what restores have [set aside](../guides/backup.md#undoing-a-restore)",
 		"those restores cannot be undone"},
-	{"restores.json", Early | Recorded, "what the restores that were not undone have replaced", "the order of undos is not checked"},
-	{"restore.unfinished/ restore.ready/", Early, "a restore in progress", "repeat the restore"},
-	{"bin/", Early | Mixed, "helper binaries", rewritten},
-	{"sockets/", Early, "the run directory of a rootless cluster", rewritten},
-	{"run service.env", Early, "a link to the run directory; the systemd service's environment", rewritten},
-	{reusableName, Input, "left by a purge that kept files added later, so that `proa up` accepts the directory again", "move those files away"},
-	{".proa-doctor-*/", Early, "a file system check in progress", "nothing is lost"},
+	{"restores.json", Early | Recorded | Derived, "what the restores that were not undone have replaced", "the order of undos is not checked"},
+	{"restore.unfinished/ restore.ready/", Early | Derived, "a restore in progress", "repeat the restore"},
+	{"bin/", Early | Mixed | Derived, "helper binaries", rewritten},
+	{"sockets/", Early | Derived, "the run directory of a rootless cluster", rewritten},
+	{"run service.env", Early | Derived, "a link to the run directory; the systemd service's environment", rewritten},
+	{reusableName, Input | Derived, "left by a purge that kept files added later, so that `proa up` accepts the directory again",
+		"move those files away"},
+	{".proa-doctor-*/", Early | Derived, "a file system check in progress", "nothing is lost"},
 }
+
+// Entries returns the table.
+func Entries() []Entry { return slices.Clone(entries) }
 
 // ownNames holds POSIX expressions, which the package's removal script uses too.
 var ownNames = map[string]*regexp.Regexp{
@@ -135,7 +151,7 @@ var temporary = regexp.MustCompile(`^\.(.+)\.[0-9]+$`)
 func Lookup(name string) (Entry, bool) {
 	if match := temporary.FindStringSubmatch(name); match != nil {
 		if _, known := Lookup(match[1]); known {
-			return Entry{Patterns: name, Traits: Early | Shared}, true
+			return Entry{Patterns: name, Traits: Early | Shared | Derived}, true
 		}
 	}
 	for _, e := range entries {

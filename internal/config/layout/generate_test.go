@@ -19,14 +19,16 @@ func TestGeneratedFilesAreUpToDate(t *testing.T) {
 	var patterns, inputs []string
 	mixed := ""
 	for _, e := range entries {
-		author, saved := "proa", ""
+		author, saved := "proa", "left out"
 		if e.Has(Generated) {
 			author = "you or proa"
 		} else if e.Has(Input) && e.Patterns != reusableName { // proa writes that marker
 			author = "you"
 		}
 		if e.Has(Saved | Rebuilt) {
-			saved = "yes"
+			saved = "saved"
+		} else if e.Has(Derived) {
+			saved = "derived"
 		}
 		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", strings.ReplaceAll(e.Patterns, " ", "`, `"), e.Contents, author, saved, e.IfLost)
 		for pattern := range strings.FieldsSeq(e.Patterns) {

@@ -32,6 +32,8 @@ type Config struct {
 	// Diagnose is like Explain for other objects. The object argument is {resource, name}, or empty for the whole
 	// cluster.
 	Diagnose func(ctx context.Context, namespace string, object []string) (any, error)
+	// Volumes is like Explain for the result of `proa volume ls`.
+	Volumes func(context.Context) (any, error)
 }
 
 // Server serves the page to the one browser that presents the token of [Server.URL].
@@ -68,6 +70,7 @@ func New(c Config) (*Server, error) {
 		q := r.URL.Query()
 		return c.Diagnose(r.Context(), q.Get("namespace"), slices.Concat(q["resource"], q["name"]))
 	}))
+	routes.Handle("GET /volumes", serveJSON(func(r *http.Request) (any, error) { return c.Volumes(r.Context()) }))
 	routes.Handle("POST /edit", serveJSON(serveEdit(client.Discovery())))
 	routes.Handle("GET /api/", http.StripPrefix("/api", forward))
 	g := newGuard()

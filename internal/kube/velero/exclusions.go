@@ -20,6 +20,11 @@ const (
 	excludeLabel       = "velero.io/exclude-from-backup"
 )
 
+// ExcludeCommand returns the command that excludes a PersistentVolume from backups.
+func ExcludeCommand(volume string) string {
+	return "kubectl label pv " + volume + " " + excludeLabel + "=true"
+}
+
 // Exclusions returns the excluded volumes, each with the reason. A volume that several pods share is excluded by
 // their annotations only if all of them have one.
 func Exclusions(all []*v1.Pod, claims []*v1.PersistentVolumeClaim, volumes []*v1.PersistentVolume) map[string]string {

@@ -104,6 +104,9 @@ const admitRetryInterval = 100 * time.Millisecond
 func (w *worker) sync(ctx context.Context) bool {
 	u := w.queue.take()
 	w.applyUpdates(ctx, u)
+	if !w.followRestore() {
+		return false
+	}
 	if w.prior == wasAdmitted && w.observed.Known {
 		w.prior, w.eviction = noVerdict, cmp.Or(w.eviction, w.loop.readmit(w))
 	}

@@ -17,6 +17,8 @@ type Memory struct {
 	Admitted  bool            `json:"admitted,omitempty"`
 	Stop      *Stop           `json:"stop,omitempty"`
 	Terminal  *TerminalStatus `json:"end,omitempty"`
+	// Restore is the value of pods.RestoredAnnotation to which this state belongs.
+	Restore string `json:"restore,omitempty"`
 
 	// InitializedSandbox is the sandbox in which all init containers have completed.
 	InitializedSandbox string `json:"initialized,omitempty"`

@@ -19,7 +19,7 @@ import (
 )
 
 // directoriesPatience is how long Directories waits for measurements. It is shorter than its callers' timeouts.
-const directoriesPatience = 3 * time.Second
+const directoriesPatience = 2 * time.Second
 
 // A meter measures directories when it is asked for their usage. However many and large they are, it walks one for at
 // most 1% of the time, and all for 5%.

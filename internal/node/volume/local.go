@@ -84,7 +84,7 @@ func (l *local) source(v *podVolume) (mountSource, error) {
 func (l *local) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inputs) error {
 	source, err := l.open(v)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("path %q does not exist", l.path)
+		return l.missing(v)
 	} else if err != nil {
 		return err
 	}
@@ -125,6 +125,17 @@ func (l *local) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inputs) 
 	err = l.mount(v, source, staging)
 	m.reportNestedMounts(v)
 	return errors.Join(err, removeMountPoint(staging))
+}
+
+// missing returns the error for a path that does not exist. A built-in volume had one, so its claim is to be held.
+func (l *local) missing(v *podVolume) error {
+	if localpath.Directory(v.persistent, v.node.Storage) == "" {
+		return fmt.Errorf("path %q does not exist", l.path)
+	}
+	if v.node.CheckData != nil {
+		v.node.CheckData(v.pod.Namespace, v.claim)
+	}
+	return fmt.Errorf("the volume's data is missing from %q", l.path)
 }
 
 func (l *local) open(v *podVolume) (_ *beneath.Handle, err error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	storagelisters "k8s.io/client-go/listers/storage/v1"
@@ -110,6 +112,13 @@ func (p *Provisioner) Run(ctx context.Context) error {
 		}
 		defer func() { _ = informers[i].RemoveEventHandler(registration) }()
 	}
+	registration, err := informers[2].AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: func(o any) { p.nodeChanged(nil, o.(*v1.Node)) }, UpdateFunc: func(old, o any) { p.nodeChanged(old.(*v1.Node), o.(*v1.Node)) },
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = informers[2].RemoveEventHandler(registration) }()
 	for _, informer := range informers {
 		if !cache.WaitFor(ctx, "", informer.HasSyncedChecker()) {
 			return nil
@@ -120,6 +129,21 @@ func (p *Provisioner) Run(ctx context.Context) error {
 	serveQueue(p.queue, 1, func(key string) { p.handle(ctx, key) })
 	return nil
 }
+
+// nodeChanged examines all volumes and their claims again when they may have become this node's: a new host registers
+// after it has read them. old is nil for a new Node.
+func (p *Provisioner) nodeChanged(old, node *v1.Node) {
+	if node.Name != p.Node || old != nil && old.UID == node.UID && maps.Equal(old.Labels, node.Labels) {
+		return
+	}
+	volumes, _ := p.volumes.List(labels.Everything()) // a lister cannot fail
+	for _, volume := range volumes {
+		p.queue.Add(volumeKey(volume))
+	}
+}
+
+// CheckData makes the provisioner look for the directory of a claim, and hold the claim if that is gone.
+func (p *Provisioner) CheckData(namespace, claim string) { p.queue.Add(namespace + "/" + claim) }
 
 // Problem returns an error unless the provisioner is processing claims.
 func (p *Provisioner) Problem() error {

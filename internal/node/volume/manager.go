@@ -61,6 +61,8 @@ type Config struct {
 	Root string
 	// Storage is the provisioner's root directory for volumes of the built-in storage class.
 	Storage string
+	// CheckData is Provisioner.CheckData. It may be nil.
+	CheckData func(namespace, claim string)
 	// Mounts redirects the paths of hostPath and local volumes.
 	Mounts nodespec.Mounts
 	// PrivateRoot is the node's root filesystem, which holds those volumes outside Mounts. If empty, they are the host's.

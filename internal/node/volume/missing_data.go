@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// dataPollInterval is how often a node looks for the directory of a held local-path claim.
-const dataPollInterval = 10 * time.Second
+// These are how often a node looks for the directory of a local-path claim while that is missing, and while it is there.
+const missingPollInterval, presentPollInterval = 10 * time.Second, time.Minute
 
 // checkData holds or releases a claim whose volume is on this node (see package missingdata).
 func (p *Provisioner) checkData(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
@@ -39,8 +39,10 @@ func (p *Provisioner) checkData(ctx context.Context, claim *v1.PersistentVolumeC
 	switch dir, path := claimDirOf(volume, node, p.Root), missingdata.PathOn(volume, node); {
 	case dir != "":
 		present, err = p.hasClaimDir(dir, startEmpty)
-		if held && !present {
-			p.queue.AddAfter(claimKey(claim), dataPollInterval)
+		if present {
+			p.queue.AddAfter(claimKey(claim), presentPollInterval)
+		} else {
+			p.queue.AddAfter(claimKey(claim), missingPollInterval)
 		}
 	case held && path != "" && localpath.Directory(volume, p.Root) == "":
 		// This path is not polled, or pods would start while an administrator is still copying the data.

@@ -5,14 +5,18 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -79,4 +83,56 @@ func TestNodeHoldsAClaimUntilItHasItsData(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestANodeThatRegistersLateHoldsTheClaimsThatItLacks(t *testing.T) {
+	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{v1.LabelHostname: "n"}}}
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db", UID: "u"}}
+	claim.Spec.VolumeName = localpath.VolumeName(claim)
+	claim.Status.Phase = v1.ClaimBound
+	root := filepath.Join(t.TempDir(), "storage")
+	volume := newLocalPathVolume(claim, localpath.StorageClass(), node, filepath.Join(root, claim.Spec.VolumeName))
+
+	synctest.Test(t, func(t *testing.T) {
+		client := fake.NewClientset(claim, volume)
+		factory := informer.New(client)
+		p, err := NewProvisioner(ProvisionerConfig{
+			Node: "n", Root: root, Client: client, Informers: factory, Recorder: record.NewFakeRecorder(10),
+			InUse: func(string) (bool, error) { return false, nil },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		factory.Start(t.Context().Done())
+		go func() { _ = p.Run(t.Context()) }()
+		settle := func(d time.Duration, what string, wantHeld bool) {
+			time.Sleep(d)
+			synctest.Wait()
+			got, err := client.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), "db", metav1.GetOptions{})
+			if err != nil || (missingdata.Reason(got) != "") != wantHeld {
+				t.Fatalf("%s, the claim has %v, want held: %t: %v", what, got.Annotations, wantHeld, err)
+			}
+		}
+		settle(time.Second, "before the node has registered", false)
+
+		if _, err := client.CoreV1().Nodes().Create(t.Context(), node, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		settle(time.Second, "once it has", true)
+
+		if err := os.MkdirAll(volume.Spec.Local.Path, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		settle(missingPollInterval, "with its directory", false)
+
+		// The binder would do this.
+		if _, err := client.CoreV1().PersistentVolumeClaims("shop").Update(t.Context(), claim, metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		settle(time.Second, "when it is bound again", false)
+		if err := os.Remove(volume.Spec.Local.Path); err != nil {
+			t.Fatal(err)
+		}
+		settle(presentPollInterval, "after the directory was deleted", true)
+	})
 }

@@ -115,6 +115,16 @@ func (s *Store) readImported() map[string]importedArchive {
 	return all
 }
 
+// InArchiveFiles returns the IDs of the images that the store in root has imported from archives that are still files.
+func InArchiveFiles(root string) (ids []string) {
+	for path, archive := range (&Store{config: Config{Root: root}}).readImported() {
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			ids = append(ids, archive.Images...)
+		}
+	}
+	return ids
+}
+
 func (s *Store) writeImported(all map[string]importedArchive) error {
 	return atomicfile.WriteJSON(s.importedPath(), all)
 }

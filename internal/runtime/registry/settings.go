@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"syscall"
 
@@ -19,6 +20,12 @@ const portFile, ownerFile = "port", "owner"
 const portCandidates = 100
 
 func dir(l layout.Layout) string { return filepath.Join(l.Images(), "registry") }
+
+// HasImages reports whether the host's registry has a repository.
+func HasImages(l layout.Layout) bool {
+	repositories, _ := os.ReadDir(filepath.Join(dir(l), "repositories")) // a host without a registry has none
+	return len(repositories) > 0
+}
 
 // readNumber returns the integer in file, or 0 if the file is missing or unreadable.
 func readNumber(l layout.Layout, file string) (n int) {

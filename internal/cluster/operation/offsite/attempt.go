@@ -51,7 +51,7 @@ func (s Schedule) attempt(ctx context.Context, r *record) error {
 	}
 
 	s.Log.Info("Uploaded a backup", "name", result.Name())
-	s.stored(ctx, r.Running, result.claims)
+	s.stored(ctx, &r.Running, result.claims)
 	*r = r.succeed(s.Settings, result.Object, result.claims)
 	r.Good.describe(result, repos, s.Now())
 	if contest, err := s.contest(ctx, store); err == nil {

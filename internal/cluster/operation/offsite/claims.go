@@ -91,8 +91,9 @@ func summarize(claims []control.BackupClaim) string {
 	return strings.Join(names, ", ")
 }
 
-func (s Schedule) stored(ctx context.Context, a attempt, claims []backup.Claim) {
+// stored passes the running attempt to Stored.
+func (s Schedule) stored(ctx context.Context, a *attempt, claims []backup.Claim) {
 	if s.Stored != nil {
-		s.Stored(ctx, a.Time, claims)
+		a.LeftOut = printable.Truncate(s.Stored(ctx, a.Time, claims), maxError)
 	}
 }

@@ -59,7 +59,7 @@ func (s Schedule) attemptLocally(ctx context.Context, r *record) error {
 		return err
 	}
 
-	s.stored(ctx, r.Running, claims)
+	s.stored(ctx, &r.Running, claims)
 
 	// The inventory describes the bucket, which has not changed.
 	copies := r.Copies

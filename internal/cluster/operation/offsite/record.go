@@ -69,6 +69,7 @@ type attempt struct {
 	Repository string        `json:"repository,omitempty"` // the name of the one with its volumes
 	Whole      string        `json:"whole,omitempty"`      // why it could not use a repository
 	Postponed  string        `json:"postponed,omitempty"`  // why old data is to be deleted later
+	LeftOut    string        `json:"leftOut,omitempty"`    // the result of Schedule.Stored
 }
 
 // optionsOf returns a digest of the settings whose change makes a backup due.
@@ -181,6 +182,9 @@ func (r record) status(b settings.Backup) *control.Backup {
 	}
 	if r.Good.Postponed != "" {
 		st.Notes = append(st.Notes, "the data of expired backups is deleted later: "+r.Good.Postponed)
+	}
+	if r.Good.LeftOut != "" {
+		st.Notes = append(st.Notes, "left out on "+r.Good.Node+": "+r.Good.LeftOut)
 	}
 	if r.Good.File != "" {
 		st.Local = true

@@ -59,8 +59,9 @@ type Schedule struct {
 	// missing or inconsistent, where possible before it writes anything. It stores the volumes in the repository that
 	// open returns, unless either is nil.
 	Write func(_ context.Context, _ io.Writer, _ Contents, open func() (*backup.Increment, error)) ([]backup.Claim, error)
-	// Stored, if set, receives the start time and the records of each backup that is complete in its storage.
-	Stored func(context.Context, time.Time, []backup.Claim)
+	// Stored, if set, receives the start time and the records of each backup that is complete in its storage. It
+	// returns the names of the user's files and images that backups lack.
+	Stored func(context.Context, time.Time, []backup.Claim) string
 	// Retirements returns how often the cluster has retired its keys.
 	Retirements func() int
 	Now         func() time.Time

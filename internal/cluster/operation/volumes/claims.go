@@ -73,12 +73,15 @@ func (s situation) whyAbsent(v userdata.Volume) (backup.ClaimState, string) {
 	isClaimed := phase != v1.VolumeReleased && phase != v1.VolumeFailed
 
 	switch {
-	case v.Place == userdata.AtLocalPath:
-		return backup.Excluded, "its data is in " + v.Path + ", and " + only
-	case v.Place == userdata.NotLocal:
-		return backup.Excluded, "its data is not on a node, and " + only
 	case s.excluded[v.Name] != "":
 		return backup.Excluded, s.excluded[v.Name]
+	case v.Place == userdata.NotLocal:
+		return backup.Excluded, "its data is not on a node, and " + only
+	case v.Place == userdata.AtLocalPath && phase != v1.VolumeBound:
+		return backup.Excluded, "it is not bound, and " + only
+	case v.Place == userdata.AtLocalPath: // the data is lost with its host, unless the user knows better
+		return backup.Missing, "its data is in " + v.Path + ", and " + only + ": save it with another tool, and run `" +
+			velero.ExcludeCommand(v.Name) + "`"
 	case len(v.Nodes) == 0 && !isClaimed:
 		return backup.Excluded, "its claim is deleted, and its node is not in the cluster"
 	case !isClaimed && v.Object.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimDelete:

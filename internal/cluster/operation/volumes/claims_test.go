@@ -31,7 +31,9 @@ func TestEveryClaimGetsARecord(t *testing.T) {
 		{"cache", "down", userdata.InStorage, v1.VolumeBound, backup.Excluded, "on node down: labelled"},
 		{"lost", "gone", userdata.InStorage, v1.VolumeBound, backup.Missing, "on node gone: the node is not in the cluster"},
 		{"released", "gone", userdata.InStorage, v1.VolumeReleased, backup.Excluded, "its claim is deleted"},
-		{"local", "near", userdata.AtLocalPath, v1.VolumeBound, backup.Excluded, "its data is in /mnt/disk"},
+		{"local", "near", userdata.AtLocalPath, v1.VolumeBound, backup.Missing, "its data is in /mnt/disk"},
+		{"cache", "near", userdata.AtLocalPath, v1.VolumeBound, backup.Excluded, "on node near: labelled"},
+		{"retained", "near", userdata.AtLocalPath, v1.VolumeReleased, backup.Excluded, "it is not bound"},
 		{"nfs", "", userdata.NotLocal, v1.VolumeBound, backup.Excluded, "not on a node"},
 	} {
 		volume := userdata.Volume{

@@ -7,7 +7,7 @@
 //	cluster.json    identity and address ranges
 //	pki/            the CAs and the key of service account tokens
 //	*.yaml          settings of the node, the registries, auditing and encryption
-//	addons/         objects that are kept applied
+//	addons/         objects that are kept applied; likewise the other entries that are layout.Saved
 //	storage/        volumes of the default storage class; not in snapshots
 //	nodes/NAME/storage/  those of the other nodes
 //	snapshot.json   in place of the volumes, if they are in a repository

@@ -137,7 +137,7 @@ func exchange(l layout.Layout) error {
 	}
 	for _, f := range files {
 		path := filepath.Join(l.Data, f.Name())
-		if l.Predates(path) && !isLost(path) {
+		if isUsers := l.Predates(path) || layout.Is(f.Name(), layout.Supplemented); isUsers && !isLost(path) {
 			if err := merge(l, f.Name()); err != nil {
 				return err
 			}

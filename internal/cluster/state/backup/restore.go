@@ -40,7 +40,7 @@ type Result struct {
 	ReplacedVolumes []string
 	// KeptVolumes are the existing volumes that stay in use, although their node's other volumes were replaced.
 	KeptVolumes []string
-	// Unused is the directory with the backup's versions of files that predate the cluster, or "" if none differ.
+	// Unused is the directory with the backup's versions of files that a restore does not replace, or "" if none differ.
 	Unused string
 	// MissingFlags are the backup's flags that were not restored.
 	MissingFlags settings.Values

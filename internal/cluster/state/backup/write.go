@@ -8,9 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"time"
@@ -19,7 +16,6 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
-	"github.com/proa-project/proa/internal/sys/trust"
 )
 
 // Info is the metadata of a backup.
@@ -194,59 +190,4 @@ func (a *archive) database(open func() (Database, error)) error {
 	}
 	_, err = db.WriteTo(a.tar)
 	return err
-}
-
-// settings archives the entries that every backup has: cluster.json, the keys and the configuration.
-func (a *archive) settings(src Source) error {
-	names, err := src.Layout.Names(func(name string) bool { return layout.Is(name, layout.Saved) })
-	if err := cmp.Or(err, trust.Check(src.Layout.Cluster())); err != nil {
-		return err
-	}
-	for _, name := range names {
-		path := filepath.Join(src.Layout.Data, name)
-		switch entry, _ := layout.Lookup(name); {
-		case path == src.Layout.Encryption():
-		case path == src.Layout.S3() && src.S3File != "":
-		case entry.Has(layout.Input) && !entry.IsDir() && trust.IsUntrusted(trust.Check(path)):
-			// The cluster does not read such a file, so it must not stop the snapshots. A restore would make it root's.
-			slog.Warn("Not backing up a file that another user controls", "file", path)
-		case !entry.IsDir():
-			err = a.file(path, name)
-		case entry.Has(layout.Input):
-			err = a.tree(path, name)
-		default:
-			err = a.files(path, name)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if src.S3File != "" && trust.Check(src.S3File) == nil { // otherwise `proa status` reports it
-		if err := a.file(src.S3File, filepath.Base(src.Layout.S3())); err != nil {
-			return err
-		}
-	}
-	if src.Encryption == nil {
-		return nil
-	}
-	return a.bytes(filepath.Base(src.Layout.Encryption()), src.Encryption)
-}
-
-// files archives the contents of the files in dir, following symbolic links.
-func (a *archive) files(dir, name string) error {
-	files, err := os.ReadDir(dir)
-	for _, f := range files {
-		if err := a.file(filepath.Join(dir, f.Name()), filepath.Join(name, f.Name())); err != nil {
-			return err
-		}
-	}
-	return err
-}
-
-func (a *archive) file(path, name string) error {
-	data, err := trust.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	return a.bytes(name, data)
 }

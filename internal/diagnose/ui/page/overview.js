@@ -6,9 +6,10 @@ import { byHarm, factItems, finding, gaps, isProblem, keyOf, objectsOf, watchDia
 import { bytes, count, cpu } from './format.js';
 import { List } from './list.js';
 import { link, otherLists, podColumns, state, unknownNote, workloadColumns } from './parts.js';
-import { nodeUsage, poll, totalUsage } from './usage.js';
+import { loadClaimUsage, nodeUsage, poll, totalUsage } from './usage.js';
 
 const explained = 10; // findings that are shown at first
+const claimInterval = 20_000; // between two measurements of the claims
 let expanded = false;
 let scope = ''; // the namespace of the diagnosis and the scroll position
 const scroll = { top: 0 }; // where the reader was
@@ -40,6 +41,7 @@ export function overview(main, filter, namespace) {
   main.append(h('div', { class: 'title' }, title, summary), trouble, ...Object.values(parts).map((p) => p.element));
 
   let usage = new Map();
+  let claimsDue = 0;
 
   function fill(part, all, shown, resources, empty) {
     const reason = resources.map((resource) => unknown(resource, namespace)).find(Boolean);
@@ -143,6 +145,12 @@ export function overview(main, filter, namespace) {
     listen(draw),
     watchDiagnosis({ namespace }, (newest) => { diagnosis = newest; draw(); }),
     poll(5000, async (signal) => { usage = await nodeUsage(signal).catch(() => new Map()); if (!signal.aborted) draw(); }),
+    poll(1000, async (signal) => {
+      if (!rows.persistentvolumeclaims.size || Date.now() < claimsDue) return;
+      claimsDue = Date.now() + claimInterval;
+      await loadClaimUsage(signal);
+      if (!signal.aborted) draw();
+    }),
     () => { scroll.top = scrollY; workloads.destroy(); pods.destroy(); others.forEach((o) => o.list.destroy()); },
   ];
   draw();

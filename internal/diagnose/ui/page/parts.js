@@ -5,7 +5,7 @@ import { h, redraw, text } from './dom.js';
 import { kinds } from './feed.js';
 import { age, inert } from './format.js';
 import { List } from './list.js';
-import { poll } from './usage.js';
+import { claimUsage, poll } from './usage.js';
 
 export const state = (s) => h('span', { class: 'state ' + s.mood }, s.word);
 
@@ -70,7 +70,10 @@ const columnsOf = (name, ...cells) => [
 export const otherLists = {
   services: { label: 'Services', columns: columnsOf('Service', 'Cluster-IP', 'Port(s)') },
   ingresses: { label: 'Ingresses', columns: columnsOf('Ingress', 'Class', 'Hosts') },
-  persistentvolumeclaims: { label: 'Claims', columns: columnsOf('Claim', 'Capacity', 'StorageClass') },
+  persistentvolumeclaims: {
+    label: 'Claims',
+    columns: columnsOf('Claim', 'Capacity', 'StorageClass').toSpliced(3, 0, { name: 'Used', class: 'extra', cell: (r) => claimUsage(r) || '–' }),
+  },
 };
 
 // Events is a panel for tabs.

@@ -1,4 +1,4 @@
-// CPU and memory: the last minutes as curves, and the nodes' share in use.
+// CPU and memory: the last minutes as curves, and the nodes' share in use. Also the disk space of claims.
 
 import { json, url } from './api.js';
 import { h, svg, text } from './dom.js';
@@ -32,6 +32,20 @@ export async function nodeUsage(signal) {
     const { allocatable: limit = {}, nodeInfo } = statuses.get(n.metadata.name) ?? {};
     return [n.metadata.name, { host: nodeInfo?.bootID || n.metadata.name, cpu: quantity(n.usage.cpu), memory: quantity(n.usage.memory), cpus: quantity(limit.cpu), memories: quantity(limit.memory) }];
   }));
+}
+
+let claimBytes = new Map(); // by NAMESPACE/NAME
+
+/** loadClaimUsage asks the nodes how much each claim holds. */
+export async function loadClaimUsage(signal) {
+  const { volumes } = await json('volumes', { signal }).catch(() => ({ volumes: [] }));
+  if (!signal.aborted) claimBytes = new Map(volumes.map((v) => [v.claim, v.usedBytes]));
+}
+
+/** claimUsage formats what loadClaimUsage has found for a claim, or returns '' if that is unknown. */
+export function claimUsage({ namespace, name }) {
+  const used = claimBytes.get(`${namespace}/${name}`);
+  return used === undefined ? '' : bytes(used);
 }
 
 // totalUsage counts each host once: nodes that share a kernel all report its usage.

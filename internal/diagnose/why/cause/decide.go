@@ -95,8 +95,7 @@ func isActive[T Resource](*pass, T) verdict { return verdict{state: "is active"}
 
 // askNode has a Ready node queried. It stays Ready for a while after it has stopped, but the query then leaves a gap.
 func askNode(e *pass, n *v1.Node) []Finding {
-	isReady := func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
-	if slices.ContainsFunc(n.Status.Conditions, isReady) {
+	if nodeHas(n, v1.NodeReady) {
 		e.needs.LostFiles = append(e.needs.LostFiles, n.Name)
 	}
 	return nil

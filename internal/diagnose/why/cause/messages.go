@@ -87,7 +87,10 @@ var nodeMessages = []knownMessage{
 		"add the key $1 to the volume's source, or remove it from the volume's items"),
 	known(`hostPath (?:type check failed|.+ doesn't exist)`, "create the path on the node, or correct the volume's path or type"),
 	known(`MountVolume\..*: path "[^"]+" does not exist`,
-		"create the path on the node, or correct the PersistentVolume's path or nodeAffinity"),
+		"if the volume had data, mount its disk or put the data back; for a new one, create the path on the node, "+
+			"or correct the PersistentVolume's path or nodeAffinity"),
+	known(`MountVolume\..*: the volume's data is missing`,
+		"if the volume is on another disk, mount that; otherwise restore the claim from a backup with `proa restore`"),
 	known(`invalid reference format`, "correct the image name: it has the form [REGISTRY/]NAME[:TAG], with NAME in lower case"),
 	known(`exec format error`, wrongFormatAdvice),
 	known(`^SysctlForbidden`, "remove the sysctl from the pod, or add it to allowedUnsafeSysctls in the node's settings"),

@@ -80,8 +80,8 @@ func brokenTunnels(e *pass, n *v1.Node) []Finding {
 func conditionTaint(e *pass, key string) (meaning, remedy string) {
 	switch key {
 	case v1.TaintNodeDiskPressure:
-		return "is low on disk space", "free disk space on the node, or lower evictionHard in its settings" +
-			e.onProa("; `proa doctor` on the node shows the free space", "")
+		return "is low on disk space", lines("free disk space on the node, or lower evictionHard in its settings"+
+			e.onProa("; `proa doctor` on the node shows the free space", ""), largeVolumes(e))
 	case v1.TaintNodeMemoryPressure:
 		return "is low on memory", "free memory on the node; until then it accepts only pods with resource requests"
 	case v1.TaintNodePIDPressure:

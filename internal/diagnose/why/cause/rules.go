@@ -19,6 +19,7 @@ var rules = ruleSet{
 		checks(services, blockedServicePorts),
 		checks(services, servicePortsInUse),
 		describes(claims, claimRule),
+		checks(claims, claimUsage),
 		describes(volumes, volumeRule),
 		describes(deployments, deploymentRule),
 		describes(replicaSets, replicaSetRule),
@@ -58,6 +59,7 @@ var rules = ruleSet{
 		hostedWebhooks,
 		releases,
 		clusterSettings,
+		unownedDirectories,
 	},
 	statuses: []statusRule{
 		unscheduled,

@@ -21,6 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/why/finding"
 	"github.com/proa-project/proa/internal/diagnose/why/snapshot"
 	"github.com/proa-project/proa/internal/kube/observation"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 )
 
 // scenario is an entry of a file in testdata.
@@ -41,11 +42,12 @@ type scenario struct {
 	Seen      observation.Record   // of each pod
 	Forbidden []string             // kinds that the user may not list
 	Foreign   bool
-	Sockets   map[string][]netip.AddrPort // the TCP listeners of pods
-	UDP       map[string][]netip.AddrPort // their UDP sockets, if they are in Sockets
-	Storage   map[string]control.Storage  // of pods
-	Facts     []string                    // like Want, for the facts; nil if they do not matter
-	Want      []string                    // a pattern for the start of each finding: "severity object what: because -> remedy"
+	Sockets   map[string][]netip.AddrPort        // the TCP listeners of pods
+	UDP       map[string][]netip.AddrPort        // their UDP sockets, if they are in Sockets
+	Storage   map[string]control.Storage         // of pods
+	Volumes   map[string][]volumeusage.Directory // by node
+	Facts     []string                           // like Want, for the facts; nil if they do not matter
+	Want      []string                           // a pattern for the start of each finding: "severity object what: because -> remedy"
 }
 
 func TestScenarios(t *testing.T) {
@@ -93,6 +95,7 @@ func matchAll(t *testing.T, found []Finding, want []string) {
 func (c scenario) diagnose(t *testing.T) *finding.Diagnosis {
 	s := snapshot.New(now, nil)
 	s.Foreign = c.Foreign
+	maps.Copy(s.VolumeUsage, c.Volumes)
 	var objects []Resource
 	for _, manifest := range c.Objects {
 		o := parse(t, string(manifest))

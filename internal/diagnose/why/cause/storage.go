@@ -24,7 +24,7 @@ func claimRule(e *pass, c *v1.PersistentVolumeClaim) verdict {
 	v := verdict{state: "is " + string(c.Status.Phase)}
 	switch {
 	case missingdata.Reason(c) != "":
-		v.add(missingData(c))
+		v.add(missingData(e, c))
 	case c.Status.Phase == v1.ClaimBound:
 		if has, wants := c.Status.Capacity.Storage(), c.Spec.Resources.Requests.Storage(); has.Cmp(*wants) < 0 {
 			f := Finding{Reason: "NotExpanded", Severity: finding.Info, What: fmt.Sprintf("has %s of the requested %s", has, wants)}
@@ -196,10 +196,14 @@ func unprovisioned(e *pass, claim finding.Ref) []Finding {
 }
 
 // missingData reports a claim that is held, so that its pods do not start on an empty volume.
-func missingData(c *v1.PersistentVolumeClaim) Finding {
+func missingData(e *pass, c *v1.PersistentVolumeClaim) Finding {
 	f := Finding{Reason: "DataMissing", What: "lacks its data, so its pods do not start", Because: missingdata.Reason(c)}
-	f.Remedy = "restore the data on its node with `proa down`, `proa restore FILE --volumes` and `proa up`\n" +
-		"to start with an empty volume instead, run `" + missingdata.Remedy(c.Namespace, c.Name) + "`"
+	restore := "restore the data on its node with `proa down`, `proa restore FILE --volumes` and `proa up`"
+	pv := volumes.find(e, "", c.Spec.VolumeName)
+	if pv != nil && localpath.Path(pv) != nil && pv.Annotations[storagehelpers.AnnDynamicallyProvisioned] != localpath.Provisioner {
+		restore = "put its data back in " + printable.Word(*localpath.Path(pv)) + " on its node, and run `proa restart` there"
+	}
+	f.Remedy = lines(restore, "to start with an empty volume instead, run `"+missingdata.Remedy(c.Namespace, c.Name)+"`")
 	if c.Annotations[missingdata.StartEmpty] == "true" {
 		f.Severity = finding.Progress
 		f.What = "is waiting for its node to start it empty"

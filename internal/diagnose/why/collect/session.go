@@ -62,6 +62,7 @@ var (
 	storage   = topic{"pods' storage", 100}
 	observed  = topic{"records of Jobs", 300}
 	lostFiles = topic{"nodes", 2 * parallelReads}
+	usage     = topic{"nodes' volumes", 300}
 	servers   = topic{"servers", 1}
 )
 
@@ -193,6 +194,9 @@ func (s *Session) queryNodes(ctx context.Context, needs snapshot.Needs) {
 			})
 		})
 	}
+	for _, node := range needs.VolumeUsage {
+		s.start(usage, node, func() { s.readVolumeUsage(ctx, node) })
+	}
 	if needs.Servers {
 		s.start(servers, nil, func() { s.readServers(ctx) })
 	}
@@ -247,6 +251,14 @@ func (s *Session) readStorage(ctx context.Context, p *v1.Pod) error {
 	found, _ := s.cluster.Node(p.Spec.NodeName).Storage(ctx, p.Namespace, p.Name)
 	s.locked(func() { s.known.Storage[p.UID] = found })
 	return nil
+}
+
+// readVolumeUsage leaves no gap, like readStorage. Other queries report a node that does not respond.
+func (s *Session) readVolumeUsage(ctx context.Context, node string) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.cluster.RequestTimeout, nodeQueryTimeout))
+	defer cancel()
+	found, _ := s.cluster.Node(node).VolumeUsage(ctx)
+	s.locked(func() { s.known.VolumeUsage[node] = found })
 }
 
 // readServers reads the cluster's configuration, and the status of all servers, because each writes its own snapshots.

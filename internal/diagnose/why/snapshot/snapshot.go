@@ -16,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/kube/observation"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 )
 
 // Resource is an API object: a typed one for built-in kinds, and an unstructured one otherwise. ConfigMaps and Secrets
@@ -51,6 +52,8 @@ type Snapshot struct {
 	LostFiles map[string][]control.LostFiles         // by node
 	Observed  map[observation.Pod]observation.Record // of Jobs whose pods were deleted
 
+	VolumeUsage map[string][]volumeusage.Directory // by node
+
 	// What the servers report beyond the API.
 	Configuration control.Configuration
 	Servers       []control.Status
@@ -62,7 +65,7 @@ type Snapshot struct {
 func New(now time.Time, kinds []Kind) *Snapshot {
 	return &Snapshot{
 		Now: now, Kinds: kinds, Reports: map[types.UID]*Report{}, Listeners: map[types.UID]control.Listeners{},
-		Storage:   map[types.UID]control.Storage{},
+		Storage: map[types.UID]control.Storage{}, VolumeUsage: map[string][]volumeusage.Directory{},
 		LostFiles: map[string][]control.LostFiles{}, Observed: map[observation.Pod]observation.Record{}, lists: map[List][]Resource{},
 	}
 }
@@ -101,6 +104,8 @@ type Needs struct {
 	LostFiles []string // node names, with duplicates
 	Observed  []observation.Pod
 	Servers   bool // also the Configuration
+	// VolumeUsage has node names, with duplicates.
+	VolumeUsage []string
 	// Bystanders are the pods that were read only as possible clients, and have no part in the result.
 	Bystanders sets.Set[types.UID]
 }

@@ -1,0 +1,38 @@
+package lifecycle
+
+import (
+	"context"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+// markPods makes the nodes start the restored state's pods over (see pods.RestoredAnnotation).
+func (r *restore) markPods(ctx context.Context) error {
+	now := time.Now().UTC().Format(time.RFC3339Nano)
+	for _, name := range r.state.names(storedPods) {
+		var pod v1.Pod
+		if !r.state.get(ctx, storedPods, name, &pod) || !startsOver(&pod, r.files.Volumes) {
+			continue
+		}
+
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, pods.RestoredAnnotation, now)
+		if err := r.state.put(ctx, storedPods, name, &pod); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startsOver reports whether a node's records of a restored pod may claim work that the restore has removed. A restore
+// without volumes removes no files, so it concerns only the pods that can complete.
+func startsOver(pod *v1.Pod, withVolumes bool) bool {
+	isFinished := pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
+	if isFinished || metav1.HasAnnotation(pod.ObjectMeta, v1.MirrorPodAnnotationKey) {
+		return false
+	}
+	return withVolumes || pod.Spec.RestartPolicy != v1.RestartPolicyAlways
+}
