@@ -134,7 +134,7 @@ var ownNames = map[string]*regexp.Regexp{
 	"bin":       regexp.MustCompile(`^[.]?(proa-keeper|pause)([.][0-9]+)?$`),
 	"node": regexp.MustCompile(`^[.]?(cluster-files|cni|cni-dirs|device-plugins|ephemeral|history|host-paths([.]new)?|images|` +
 		`incarnation|join|overlay|paths|pod-resources|pods|pods-api|primary-cluster|template-images|transient|` +
-		`(addons|claims|cluster-flags|cluster-settings|devices|host-key|manifests|plan|` +
+		`(addons|claims|cluster-flags|cluster-settings|devices|host-key|manifests|plan|policy-subjects|` +
 		`reserved-ranges|secret-flags|servers|template-pods)[.]json)` +
 		`([.][0-9]+)?$`),
 	"images": regexp.MustCompile(`^(containers|content|snapshots|registry|damaged|dirty|ballast|meta[.]db|cache-anchor-[0-9]+|` +
