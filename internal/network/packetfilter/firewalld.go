@@ -104,12 +104,19 @@ func (d firewalld) setRules(matches []string) error {
 	}
 	delete(active, fallback)
 	for _, zone := range append(slices.Collect(maps.Keys(active)), fallback) {
-		if err := d.setRulesIn(zone, matches); err != nil {
+		wanted := matches
+		// These zones are how firewalld bans clients, so only the cluster's nodes get through them.
+		if len(active[zone]["sources"]) > 0 || zone == "drop" || zone == "block" {
+			wanted = slices.DeleteFunc(slices.Clone(matches), isForAnyone)
+		}
+		if err := d.setRulesIn(zone, wanted); err != nil {
 			return fmt.Errorf("rich rules of zone %s: %w", zone, err)
 		}
 	}
 	return nil
 }
+
+func isForAnyone(match string) bool { return !strings.Contains(match, " source address=") }
 
 func (d firewalld) setRulesIn(zone string, matches []string) error {
 	// firewalld's rich rules cannot have comments, so a priority derived from the cluster ID marks the rules as ours.
