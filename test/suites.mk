@@ -141,6 +141,9 @@ upgrade-test: setup build test-tools
 database-test: setup build test-tools
 	PROA_SEQUENCE_SEEDS=$(or $(PROA_SEQUENCE_SEEDS),1-4) $(TORTURE) -timeout 2h ./test/suites/torture -run '^Test(RestoresOfBusyDatabases|ScheduledBackupsOfBusyDatabases|DatabaseSequences)$$'
 
+move-test: setup build test-tools
+	PROA_MOVE_MB=$(or $(MB),1000) PROA_MOVE_FOCUS='$(FOCUS)' $(TORTURE) -timeout 2h ./test/suites/torture -run '^TestMovesOfABusyDatabase$$'
+
 WEED ?= $(CURDIR)/bin/seaweedfs/bin/weed
 backup-test: setup build
 	@hack/setup.sh test $(if $(filter file,$(origin WEED)),seaweedfs)

@@ -40,6 +40,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandleLocalNodes(mux, s.localNodes)
 	control.HandleResume(mux, s.safeMode.Resume)
 	control.HandleBackup(mux, s.backups())
+	control.HandleTransfers(mux, &s.transfers)
 	control.HandleAccess(mux, s.syncCredentials, s.rotateKeys)
 	control.HandleServers(mux, s.serverSettings, func(ctx context.Context) error {
 		return membership.LeaveStore(ctx, s.controlPlane.etcd.get(), s.cluster)
@@ -73,6 +74,7 @@ func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	control.HandleStatus(mux, s.status)
 	control.HandleRangeCheck(mux, s.checkRange)
 	control.HandleVolumes(mux, s.backups().WriteVolumes)
+	control.HandleTransfers(mux, &s.transfers)
 	control.HandleWhy(mux, s.why)
 	control.HandleListeners(mux, s.listeners)
 	control.HandleStorage(mux, s.storage)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/cluster/operation/volumes/transfer"
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
 	"github.com/proa-project/proa/internal/cluster/state/datadir"
 	"github.com/proa-project/proa/internal/cluster/state/host"
@@ -148,6 +149,13 @@ func (s *system) startKubelet(ctx context.Context, identity nodeIdentity, client
 		return err
 	}
 	k.Start(ctx, components)
+	components.Go(func() error {
+		s.transfers.Start(ctx, transfer.Config{
+			Name: s.cluster.Node, Layout: s.layout, VolumesDir: s.config.Node.VolumesDir, Client: clients.Services,
+			InUse: k.Volumes.InUse, Reserve: s.backups().Reserve, Log: s.log,
+		})
+		return nil
+	})
 	if s.machine != nil {
 		components.Go(func() error { s.machine.Run(ctx); return nil })
 	}

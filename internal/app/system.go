@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/isolation/enclave"
 	"github.com/proa-project/proa/internal/cluster/operation/localnode"
 	"github.com/proa-project/proa/internal/cluster/operation/offsite"
+	"github.com/proa-project/proa/internal/cluster/operation/volumes/transfer"
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
 	"github.com/proa-project/proa/internal/cluster/server/standby"
 	"github.com/proa-project/proa/internal/cluster/server/startup"
@@ -68,6 +69,7 @@ type system struct {
 	netcheck     netcheck.Checker
 	observers    observers
 	drills       drillSlots
+	transfers    transfer.Node
 	// metricsStatus describes the ports of --metrics-addresses. It must not be read until startup is complete.
 	metricsStatus []string
 }

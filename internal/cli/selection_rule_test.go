@@ -30,7 +30,7 @@ const (
 var commandsByRule = map[string][]string{
 	usesContext: {
 		"status", "settings", "restart", "resume", "quickstart", "why", "timeline", "ui", "doctor", "support-bundle", "kubectl", "backup",
-		"image load", "image import", "image pull", "image ls", "image rm", "image prune", "volume ls",
+		"image load", "image import", "image pull", "image ls", "image rm", "image prune", "volume ls", "volume move",
 		"image cache info", "image cache prune", "image cache save", "image cache restore",
 		"node add", "node list", "node exec", "node start", "node stop", "token create", "pod-cidr add", "pod-cidr list",
 		"kubeconfig", "credential list", "credential revoke", "keys rotate", "keys status", "keys retire",

@@ -69,6 +69,7 @@ type Owner interface {
 	Settings(context.Context, SettingsOptions, []string) error
 	SupportBundle(context.Context, SupportBundleOptions, []string) error
 	TokenCreate(context.Context, TokenCreateOptions, []string) error
+	VolumeMove(context.Context, VolumeMoveOptions, []string) error
 }
 
 // Action is what a command does, depending on where its cluster is. A nil function means that it cannot run there.

@@ -6,9 +6,9 @@ func (t *Tree) volume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "volume",
 		Short:   "Manage the data of PersistentVolumeClaims",
-		Example: "  proa volume ls",
+		Example: "  proa volume ls\n  proa volume move shop/data-db-0 --to m2",
 	}
-	cmd.AddCommand(t.volumeList())
+	cmd.AddCommand(t.volumeList(), t.volumeMove())
 	return cmd
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
+	"github.com/proa-project/proa/internal/kube/relocation"
 	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -36,7 +37,8 @@ func (p *Provisioner) Directories() (stored, others []volumeusage.Directory, err
 	var paths []string
 	for _, entry := range entries {
 		path := filepath.Join(p.Root, entry.Name())
-		if entry.Name() != "lost+found" && (entry.IsDir() || volumelink.Target(path) != "") {
+		isStaging := strings.HasPrefix(entry.Name(), relocation.StagingPrefix)
+		if entry.Name() != "lost+found" && !isStaging && (entry.IsDir() || volumelink.Target(path) != "") {
 			paths = append(paths, path)
 		}
 	}

@@ -24,6 +24,7 @@ type nameOperations interface {
 	Link(target, name string) error
 	Rename(from, to string) error
 	Remove(name string) error
+	RemoveAll(name string) error // it crosses mount points, so the tree must not be one that a container sees
 	Readlink(name string) (string, error)
 	Stat(name string) (fs.FileInfo, error)
 	Lstat(name string) (fs.FileInfo, error)
@@ -70,6 +71,9 @@ func (r *Root) Open(name string) (*os.File, error) { return r.openRegular(name, 
 func (r *Root) Create(name string, perm fs.FileMode) (*os.File, error) {
 	return r.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
 }
+
+// Update opens an existing regular file for writing, without following a final symlink.
+func (r *Root) Update(name string) (*os.File, error) { return r.openRegular(name, os.O_WRONLY) }
 
 // Append opens a regular file for appending, and creates it if it is missing.
 func (r *Root) Append(name string, perm fs.FileMode) (*os.File, error) {

@@ -20,6 +20,8 @@ with a warm page cache.
 - Pods, exec and logs: podman, or proa with containerd as its runtime, both with runc. With containerd, logs take the same path.
 - Backups: proa saves the whole cluster and checks the file. restic saves only the idle volume, to a new repository, and encrypts it;
   deriving its key takes a fixed fraction of a second. Scheduled backups go to a directory, and their time is that which proa reports.
+- Moves: an idle claim goes to a local node or back, through the API server and TLS. rsync makes two passes between two directories,
+  without encryption, and the source is deleted.
 - Images have five gzip layers and come from loopback; sizes are unpacked. proa uses ` + "`igzip`" + `, which is installed.
 - ` + "`cp`" + `, port-forward, Helm and DNS: the Kubernetes cluster above, with its kubectl. A lookup is two queries.`
 
@@ -34,7 +36,7 @@ func (r Report) sections() (found []section) {
 		{title: "Compared with Kubernetes", method: kubernetesMethod, parts: []string{"kubernetes"}},
 		{
 			title: "Features", method: featuresMethod,
-			parts: []string{"podman", "containerd", "backup", "schedule", "schedule-large", "images", "tools"},
+			parts: []string{"podman", "containerd", "backup", "schedule", "schedule-large", "move", "images", "tools"},
 		},
 		{title: "Services compared with kube-proxy", method: networkMethod, parts: []string{"network"}},
 		{

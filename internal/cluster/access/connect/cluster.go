@@ -24,6 +24,7 @@ import (
 // socket, and the others through the API server's proxy, with the permissions of a kubeconfig's user.
 type Cluster struct {
 	API       kubernetes.Interface // nil on an agent, whose credentials cover only its own pods
+	Config    *rest.Config         // of API
 	transport http.RoundTripper    // to the API server
 	server    *url.URL
 	version   atomic.Pointer[string] // the API server's, once known
@@ -45,7 +46,7 @@ func FromConfig(config *rest.Config) (*Cluster, error) {
 		return nil, err
 	}
 	api, err := kubernetes.NewForConfig(config)
-	return &Cluster{API: api, transport: transport, server: server, RequestTimeout: config.Timeout}, err
+	return &Cluster{API: api, Config: config, transport: transport, server: server, RequestTimeout: config.Timeout}, err
 }
 
 // RequireAPI returns an error that says what to do if there is no access to the API.

@@ -28,6 +28,9 @@ type WithRepository struct {
 	Files func(name string) restic.Files
 	// AllowPartial leaves out the volumes that are damaged or lost, and records them as missing. It reads the others twice.
 	AllowPartial bool
+
+	// skip, if set, reports whether a volume is not to be downloaded, given its name in the archive.
+	skip func(r *restic.Repository, volume restic.Node, name string) (bool, error)
 }
 
 // expansion reads the snapshot of one backup.
@@ -144,6 +147,11 @@ func (x *expansion) expandStorage(storage restic.Node, name string, each func(*t
 	}
 	return x.repository.ReadTree(x.Context, storage.Subtree, func(volume restic.Node) error {
 		name := name + "/" + volume.Name
+		if x.skip != nil {
+			if skipped, err := x.skip(x.repository, volume, name); skipped || err != nil {
+				return err
+			}
+		}
 		if !x.AllowPartial {
 			return readStored(x.Context, x.repository, volume, name, each)
 		}

@@ -3,6 +3,7 @@ package backup
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/klauspost/compress/s2"
@@ -157,8 +158,8 @@ func (d details) encode() (data []byte) {
 		return nil
 	}
 	data = appendString(data, d.target)
-	for name, value := range d.xattrs {
-		data = appendString(appendString(data, name), value)
+	for _, name := range slices.Sorted(maps.Keys(d.xattrs)) {
+		data = appendString(appendString(data, name), d.xattrs[name])
 	}
 	return data
 }

@@ -11,8 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/proa-project/proa/internal/kube/relocation"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/volumelink"
@@ -158,7 +160,7 @@ func (a *archive) selectVolumes(storage, name string) (map[string]volume, error)
 			a.record(Claim{Volume: v.name, State: Excluded, Reason: reason}, nil)
 			continue
 		}
-		if !e.IsDir() && isSpool(v.name) {
+		if !e.IsDir() && isSpool(v.name) || strings.HasPrefix(v.name, relocation.StagingPrefix) {
 			continue
 		}
 		if !e.IsDir() && volumelink.Target(v.dir) == "" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/relocation"
 	"github.com/proa-project/proa/internal/sys/volumelink"
 )
 
@@ -30,6 +31,7 @@ func LinkedDirs(dir string) (dirs []string) {
 // Links returns a node's links to volumes, including those that restores have set aside.
 func Links(l layout.Layout) []string {
 	links := volumelink.Find(l.Data, filepath.Base(l.Storage())+"/*")
+	links = append(links, volumelink.Find(l.Data, filepath.Base(l.Storage())+"/"+relocation.StagingPrefix+"*/*")...)
 	for _, dir := range SetAsideDirs(l) {
 		links = slices.Concat(links, LinksIn(dir))
 	}

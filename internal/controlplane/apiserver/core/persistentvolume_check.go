@@ -11,6 +11,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/kube/relocation"
 )
 
 func checkPersistentVolume(v *corev1.PersistentVolume) field.ErrorList {
@@ -123,8 +125,13 @@ func checkMountOptions(v *corev1.PersistentVolume) field.ErrorList {
 }
 
 // checkPersistentVolumeUpdate rejects changes to the source of a volume. The CSI controllerExpandSecretRef and the node
-// affinity may be added if they were unset.
+// affinity may be added if they were unset. A fenced local-path volume may move to another node.
 func checkPersistentVolumeUpdate(v, old *corev1.PersistentVolume) field.ErrorList {
+	if relocation.AllowsUpdate(v, old) {
+		old = old.DeepCopy()
+		old.Spec.NodeAffinity = v.Spec.NodeAffinity
+		*localpath.Path(old) = *localpath.Path(v)
+	}
 	lenient := old.Spec.NodeAffinity != nil && meta.LenientNodeSelector(old.Spec.NodeAffinity.Required)
 	errs := append(checkVolumeSpec(v, lenient), checkMountOptions(v)...)
 	source, before := v.Spec.PersistentVolumeSource, old.Spec.PersistentVolumeSource

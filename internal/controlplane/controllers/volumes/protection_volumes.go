@@ -1,8 +1,10 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,15 +15,23 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// NewVolumeProtection returns a controller that prevents the deletion of PersistentVolumes while they are bound.
+// NewVolumeProtection returns a controller that prevents the deletion of PersistentVolumes while they are bound. It also
+// lifts the fences that their holders have abandoned.
 func NewVolumeProtection(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	volumes := informer.PersistentVolumes(factory)
-	loop := reconcile.New("pvprotection", 1, func(ctx context.Context, name string) error {
+	fences := observedFences{} // the loop has one worker
+	var loop *reconcile.Loop
+	loop = reconcile.New("pvprotection", 1, func(ctx context.Context, name string) error {
 		volume, err := volumes.Lister().Get(name)
 		if err != nil {
+			delete(fences, name)
 			return apierr.IgnoreNotFound(err)
 		}
-		want := protectVolume(volume)
+		unfenced, wait := fences.expire(volume, time.Now())
+		if wait > 0 {
+			loop.AddAfter(name, wait)
+		}
+		want := cmp.Or(protectVolume(volume), unfenced)
 		if want == nil {
 			return nil
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/relocation"
 )
 
 // volumeBindTimeout is how long a pod waits for its volumes before it is rescheduled. The value is kube-scheduler's default.
@@ -104,6 +105,9 @@ func (b *VolumeBinder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, erro
 	for _, b := range n.claims.bound {
 		if b.volume == nil {
 			return nil, fmt.Sprintf("persistentvolume %q not found", b.claim.Spec.VolumeName), nil
+		}
+		if relocation.Holder(b.volume) != "" {
+			return nil, fmt.Sprintf("persistentvolumeclaim %q is being moved or restored", b.claim.Name), nil
 		}
 	}
 	slices.SortStableFunc(n.claims.unbound, func(a, b unboundClaim) int {

@@ -18,7 +18,9 @@ import (
 
 	"github.com/proa-project/proa/internal/diagnose/why/finding"
 	"github.com/proa-project/proa/internal/diagnose/why/snapshot"
+	"github.com/proa-project/proa/internal/kube/localpath"
 	podspec "github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/relocation"
 	"github.com/proa-project/proa/internal/sys/lazyregexp"
 	"github.com/proa-project/proa/internal/sys/typo"
 )
@@ -88,7 +90,8 @@ func compareWithNodes(e *pass, p *v1.Pod, message string, f *Finding) {
 		f.Because = lines(message, "the pod does not tolerate "+blockingTaints(&p.Spec, eligible...))
 		f.Remedy = cmp.Or(repair, specific, remedyFor(nodeFilters[1:], message)) // only other nodes lack its labels
 	default: // neither taints nor labels block the pod
-		f.Because, f.Remedy = lines(message, pinnedVolumes(e, p, open)), specific
+		pinned, relocate := pinnedVolumes(e, p, open)
+		f.Because, f.Remedy = lines(message, pinned), cmp.Or(relocate, specific)
 		nameRivals(e, p, open, message, f)
 	}
 }
@@ -166,16 +169,34 @@ func describeTerms(selector *v1.NodeSelector) (text string, keys []string) {
 }
 
 // pinnedVolumes describes the pod's volumes that none of the nodes can use.
-func pinnedVolumes(e *pass, p *v1.Pod, open []*v1.Node) (text string) {
+func pinnedVolumes(e *pass, p *v1.Pod, open []*v1.Node) (text, remedy string) {
 	for _, pv := range volumes.hints(e, "") {
 		ref, a := pv.Spec.ClaimRef, pv.Spec.NodeAffinity
 		isUsed := ref != nil && ref.Namespace == p.Namespace && slices.Contains(podspec.ClaimNames(p), ref.Name)
 		if isUsed && !slices.ContainsFunc(open, func(n *v1.Node) bool { return storagehelpers.CheckNodeAffinity(pv, n.Labels) == nil }) {
 			terms, _ := describeTerms(a.Required)
 			text = lines(text, fmt.Sprintf("claim %s is bound to %s, which needs a node with %s", ref.Name, refOf(pv), terms))
+			remedy = cmp.Or(remedy, relocationAdvice(e, pv, open[0].Name))
 		}
 	}
-	return text
+	return text, remedy
+}
+
+// relocationAdvice returns the command that takes a claim's data to another node, or "" if proa cannot do that.
+func relocationAdvice(e *pass, pv *v1.PersistentVolume, to string) string {
+	if !relocation.IsBuiltIn(pv) {
+		return ""
+	}
+	claim := pv.Spec.ClaimRef.Namespace + "/" + pv.Spec.ClaimRef.Name
+	isUp := func(n *v1.Node) bool {
+		return localpath.IsOnNode(pv, n) && slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool {
+			return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue
+		})
+	}
+	if slices.ContainsFunc(nodes.hints(e, ""), isUp) {
+		return "move the data with `proa volume move " + claim + " --to " + to + "`, or let the pod run on its node again"
+	}
+	return "start the volume's node; if that is lost, run `proa restore SOURCE --claim " + claim + " --to-node " + to + "`"
 }
 
 // exceedsNodes explains a resource request that exceeds the allocatable amount of every eligible node.

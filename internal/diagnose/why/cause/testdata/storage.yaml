@@ -55,3 +55,28 @@ a claim that cannot be expanded:
   - {<<: *claim, status: {phase: Bound, capacity: {storage: 1Gi}}}
   - {apiVersion: v1, kind: Event, involvedObject: {uid: data}, reason: VolumeResizeFailed, message: no room, lastTimestamp: "2030-01-01T11:59:00Z"}
   want: ['warning .*has 1Gi of the requested 2Gi: no room']
+a drained node has the volume:
+  objects:
+  - &stranded
+    <<: *pod
+    spec: {containers: [*c], volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}
+    status:
+      phase: Pending
+      conditions:
+      - type: PodScheduled
+        status: "False"
+        message: "0/2 nodes are available: 1 node(s) didn't match PersistentVolume's node affinity, 1 node(s) were unschedulable."
+  - &on-m1 {<<: *claim, spec: {volumeName: pvc-1}, status: {phase: Bound}}
+  - &of-m1
+    <<: *volume
+    metadata: {name: pvc-1, annotations: {pv.kubernetes.io/provisioned-by: proa.dev/local-path}}
+    spec:
+      local: {path: /var/lib/proa/storage/pvc-1}
+      claimRef: {name: data}
+      nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [m1]}]}]}}
+    status: {phase: Bound}
+  - <<: *node
+    metadata: {name: m1, labels: {kubernetes.io/hostname: m1}}
+    spec: {unschedulable: true, taints: [{key: node.kubernetes.io/unschedulable, effect: NoSchedule}]}
+  - {<<: *node, metadata: {name: m2, labels: {kubernetes.io/hostname: m2}}}
+  want: ['error pod/p .*-> move the data with `proa volume move /data --to m2`']

@@ -1,0 +1,68 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+
+	"github.com/proa-project/proa/internal/cluster/state/control"
+	"github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/kube/relocation"
+)
+
+// checkFenced returns an error unless no pod has the volume, and none can get it.
+func (c *Config) checkFenced(ctx context.Context, r control.TransferRequest) error {
+	volume, err := c.readVolume(ctx, r.Volume)
+	if err != nil {
+		return err
+	}
+	if holder := relocation.Holder(volume); holder == "" || holder != r.Holder {
+		return fmt.Errorf("the command no longer holds the volume %s", r.Volume)
+	}
+	return c.checkUnused(r.Volume)
+}
+
+// checkSpare returns an error unless this node's directory of a volume is not the claim's, and cannot become that.
+func (c *Config) checkSpare(ctx context.Context, name string) error {
+	volume, err := c.readVolume(ctx, name)
+	if err != nil {
+		return err
+	}
+	nodes, err := c.Client.CoreV1().Nodes().List(ctx, named(c.Name))
+	if err != nil {
+		return err
+	}
+
+	isElsewhere := len(nodes.Items) == 1 && !localpath.IsOnNode(volume, &nodes.Items[0])
+	if !isElsewhere || volume.Annotations[relocation.SpareCopy] != c.Name || relocation.Holder(volume) != "" {
+		return fmt.Errorf("its directory of the volume %s is not a spare copy", name)
+	}
+	return c.checkUnused(name)
+}
+
+func (c *Config) checkUnused(volume string) error {
+	used, err := c.InUse(volume)
+	if used {
+		return fmt.Errorf("a pod still uses the volume %s", volume)
+	}
+	return err
+}
+
+// readVolume reads the latest state. It lists, because a node may not get the volumes of others.
+func (c *Config) readVolume(ctx context.Context, name string) (*v1.PersistentVolume, error) {
+	list, err := c.Client.CoreV1().PersistentVolumes().List(ctx, named(name))
+	if err != nil {
+		return nil, err
+	}
+	if len(list.Items) != 1 || !relocation.IsBuiltIn(&list.Items[0]) {
+		return nil, fmt.Errorf("there is no %s volume %s", localpath.Class, name)
+	}
+	return &list.Items[0], nil
+}
+
+func named(name string) metav1.ListOptions {
+	return metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector(metav1.ObjectNameField, name).String()}
+}
