@@ -152,14 +152,22 @@ func (h owner) downloadBackup(ctx context.Context, opts command.RestoreOptions, 
 	if err != nil {
 		return nil, err
 	}
+	if name != "" && !opts.Before.IsZero() {
+		return nil, errNoChoice
+	}
 	if name == "" {
 		all, listErr := store.List(ctx)
 		takeovers, err := store.Takeovers(ctx)
 		if err := cmp.Or(listErr, err); err != nil {
 			return nil, err
 		}
+		if all, err = backupsBefore(all, opts.Before); err != nil {
+			return nil, fmt.Errorf("%s: %w", url, err)
+		}
 		latest, err := offsite.Latest(all, takeovers, config.PeekCluster(h.layout).ID)
-		if lack, ok := errors.AsType[offsite.LacksVolumesError](err); ok {
+		if lack, ok := errors.AsType[offsite.LacksVolumesError](err); ok && (opts.Contents || opts.Claim != "") {
+			latest, err = lack.Last, nil // a restore continues with earlier ones if it lacks the claim
+		} else if ok {
 			err = adviseChoice(store, lack)
 		} else if both, ok := errors.AsType[offsite.ProvisionalError](err); ok {
 			err = fmt.Errorf("%w. Specify one of these URLs, or add --list to see all:\n  confirmed:    %s\n  provisional:  %s",
@@ -171,7 +179,7 @@ func (h owner) downloadBackup(ctx context.Context, opts command.RestoreOptions, 
 			return nil, fmt.Errorf("%s: %w", url, err)
 		}
 		name = latest.Name()
-		fmt.Fprintln(h.progress, "The latest backup is", store.URL(name))
+		fmt.Fprintln(h.progress, "The latest backup"+describeBefore(opts.Before), "is", store.URL(name))
 		if latest.Contents == offsite.SomeVolumes && len(all) > 1 {
 			fmt.Fprintln(h.progress, "It may lack volumes that an earlier backup has; --list prints them all")
 		}

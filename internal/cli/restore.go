@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,12 @@ func (h owner) Restore(ctx context.Context, opts command.RestoreOptions, args []
 		return errors.New("--list applies only to s3://BUCKET/PREFIX, or a directory of backups")
 	}
 	c.AllowPartial = opts.AllowPartial
+	if err := checkPartFlags(opts, args, h.selected.cmd.Flags().Changed); err != nil {
+		return err
+	}
+	if isPartial(opts) {
+		return h.restorePart(ctx, opts, args[0], c)
+	}
 
 	// Find the source. The forms that only list sources end here.
 	switch name := append(args, "latest")[0]; {
@@ -52,15 +59,11 @@ func (h owner) Restore(ctx context.Context, opts command.RestoreOptions, args []
 		}
 		defer func() { _ = download.Close() }()
 	default:
-		if c.File = lifecycle.FindSetAside(c.Layout, name, opts.Node); c.File != "" {
+		if c.File = lifecycle.FindSetAside(c.Layout, name, opts.Node); c.File != "" && opts.Before.IsZero() {
 			return h.undoRestore(ctx, opts, c)
 		}
-		if c.File, err = lifecycle.FindBackup(c.Layout, name); err != nil {
+		if err := findFile(opts, name, &c); err != nil {
 			return err
-		}
-		c.Identity = opts.Identity
-		if !filearg.IsStream(c.File) {
-			c.Repositories = offsite.OpenDirectory(filepath.Dir(c.File), backup.Reserve{}).Repository
 		}
 	}
 	if opts.Export != "" { // it leaves the cluster alone
@@ -83,6 +86,38 @@ func (h owner) Restore(ctx context.Context, opts command.RestoreOptions, args []
 		return err
 	}
 	return printRestored(ctx, out, c, done)
+}
+
+// findFile makes a file, a stream or a snapshot the source of a restore.
+func findFile(opts command.RestoreOptions, name string, c *lifecycle.RestoreConfig) (err error) {
+	if !opts.Before.IsZero() {
+		if name, err = snapshotBefore(c.Layout, name, opts.Before); err != nil {
+			return err
+		}
+	}
+	if c.File, err = lifecycle.FindBackup(c.Layout, name); err != nil {
+		return err
+	}
+	c.Identity = opts.Identity
+	if !filearg.IsStream(c.File) {
+		c.Repositories = offsite.OpenDirectory(filepath.Dir(c.File), backup.Reserve{}).Repository
+	}
+	return nil
+}
+
+var errNoChoice = errors.New("--before applies only to latest, s3://BUCKET/PREFIX, or a directory of backups")
+
+func snapshotBefore(l layout.Layout, name string, before command.Moment) (string, error) {
+	if name != "latest" {
+		return "", errNoChoice
+	}
+	all, err := backup.Snapshots(l.Snapshots())
+	for _, s := range all {
+		if s.Created.Before(before.Time) {
+			return s.Name(), nil
+		}
+	}
+	return "", cmp.Or(err, fmt.Errorf("%s has no snapshot from before %s", l.Data, &before))
 }
 
 func listSnapshots(out io.Writer, l layout.Layout) error {

@@ -19,6 +19,13 @@ type RestoreOptions struct {
 	AllowPartial bool
 	List         bool
 	Force        bool
+	Before       Moment
+
+	// These select a part of the backup.
+	Contents         bool
+	Namespace, Claim string
+	As, ToNode       string
+	Overwrite        bool
 }
 
 func (t *Tree) restore() *cobra.Command {
@@ -28,14 +35,18 @@ func (t *Tree) restore() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|-|SNAPSHOT|latest|DIRECTORY|s3://BUCKET/PREFIX]",
-		Short: "Restore the cluster from a backup or snapshot",
+		Short: "Restore the cluster, a namespace or a claim from a backup or snapshot",
 		Long: `Restore the cluster from a backup file, or from one of the snapshots that a running
 cluster writes to its data directory. Without an argument, list the snapshots.
 Use - to read a backup from standard input. A URL names a backup in S3-compatible
 storage, or the prefix whose latest backup is restored. A directory of scheduled
 backups, or a copy of the prefix, is restored in the same way.
 
-Stop the cluster first with "proa down". A backup can be restored on another host;
+With --namespace or --claim, restore only that into the running cluster, from the
+latest backup that has it. What exists is kept, and no pod starts before its data is
+complete. If the command is interrupted, repeat it.
+
+To restore the whole cluster, stop it first with "proa down". That works on any host;
 the node keeps its name. The previous files are set aside in the data directory, as
 "replaced", "replaced.2" and so on. To undo a restore, restore that name.
 
@@ -47,6 +58,9 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
   proa restore cluster.tar.zst
   ssh vault cat cluster.tar.zst | proa restore -
   proa restore s3://backups/prod --s3-config s3.yaml --identity key.txt
+  proa restore cluster.tar.zst --contents
+  proa restore /mnt/backups --namespace shop --as shop-monday --before 2027-01-05
+  proa restore /mnt/backups --claim shop/data-db-0 --to-node m1
   proa restore replaced           # undo the first restore
   proa restore --settings
   proa restore cluster.tar.zst --volumes --node worker --export worker.tar.zst
@@ -71,8 +85,27 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
 	markFiles(cmd, handle.Output, "export")
 	cmd.MarkFlagsMutuallyExclusive("settings", "volumes")
 	cmd.MarkFlagsMutuallyExclusive("volumes-dir", "export")
-	cmd.Flags().BoolVar(&opts.Force, "force", false, "restore even if other servers of the cluster are running, or undo restores out of order")
+	cmd.Flags().BoolVar(&opts.Force, "force", false,
+		"restore even if other servers of the cluster are running, undo restores out of order, or stop pods that cannot be evicted")
+	opts.addPartFlags(cmd)
 	return cmd
+}
+
+func (o *RestoreOptions) addPartFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.Var(&o.Before, "before", `pick the latest backup before a local time such as "2027-01-05 14:30", or an age such as 36h`)
+	flags.BoolVar(&o.Contents, "contents", false, "list the backup's namespaces and claims, and restore nothing")
+	flags.StringVar(&o.Namespace, "namespace", "", "restore only this namespace, into the running cluster")
+	flags.StringVar(&o.Claim, "claim", "", "restore only the claim NAMESPACE/NAME, into the running cluster")
+	flags.StringVar(&o.As, "as", "", "with --namespace or --claim, the name of a copy to restore next to the original")
+	flags.StringVar(&o.ToNode, "to-node", "", "with --namespace or --claim, the node for the data (default: the claim's own)")
+	flags.BoolVar(&o.Overwrite, "overwrite", false, "with --namespace or --claim, replace existing objects and data, and set them aside")
+	for _, part := range []string{"contents", "namespace", "claim"} {
+		for _, other := range []string{"settings", "volumes", "volumes-dir", "list"} {
+			cmd.MarkFlagsMutuallyExclusive(part, other)
+		}
+	}
+	cmd.MarkFlagsMutuallyExclusive("contents", "namespace", "claim")
 }
 
 type RecoverOptions struct {

@@ -18,7 +18,20 @@ import (
 // not in use. It omits keys with leases and, if a member was killed there, the writes of its last 100 ms.
 func RestoredValues(dir, prefix string) (_ map[string][]byte, err error) {
 	defer recoverStart(dir, &fatalCause{}, &err)()
-	db, err := bolt.Open(databaseFile(dir), 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
+	return valuesIn(databaseFile(dir), prefix)
+}
+
+// SnapshotValues is like RestoredValues, for a snapshot file.
+func SnapshotValues(file, prefix string) (_ map[string][]byte, err error) {
+	if err := verifyChecksum(file); err != nil {
+		return nil, err
+	}
+	defer recoverStart(file, &fatalCause{}, &err)()
+	return valuesIn(file, prefix)
+}
+
+func valuesIn(file, prefix string) (map[string][]byte, error) {
+	db, err := bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return nil, err
 	}

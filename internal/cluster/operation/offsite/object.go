@@ -95,6 +95,14 @@ func parseName(name string) (o Object, ok bool) {
 	return o, err == nil && clusterErr == nil && known && o.Name() == name
 }
 
+// CreatedOf returns the time in the name of a backup, or the zero time if proa has not chosen that name.
+func CreatedOf(name string) time.Time {
+	if o, ok := parseName(name); ok {
+		return o.Created
+	}
+	return time.Time{}
+}
+
 // IsFile reports whether a path in a bucket names one backup, rather than a directory of them.
 func IsFile(path string) bool {
 	return strings.HasSuffix(strings.TrimSuffix(path, ageSuffix), extension)
