@@ -20,6 +20,8 @@ func (h owner) VolumeMove(ctx context.Context, opts command.VolumeMoveOptions, c
 	switch {
 	case opts.All == (len(claims) > 0):
 		return errors.New("specify claims as NAMESPACE/NAME, or --from NODE --all")
+	case opts.To == "":
+		return errors.New("specify the new node with --to")
 	case opts.From == opts.To:
 		return errors.New("--from and --to must name different nodes")
 	}

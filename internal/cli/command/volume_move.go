@@ -29,7 +29,6 @@ If a move is interrupted, the claim keeps one complete copy: repeat the command.
 	cmd.Flags().BoolVar(&opts.All, "all", false, "move all claims of the node --from")
 	cmd.Flags().BoolVar(&opts.Force, "force", false,
 		"delete the pods even if they have no controller, their disruption budget forbids it, or they do not fit the new node")
-	_ = cmd.MarkFlagRequired("to") // the flag exists
 	cmd.MarkFlagsRequiredTogether("from", "all")
 	return cmd
 }
