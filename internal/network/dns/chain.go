@@ -16,6 +16,7 @@ type query struct {
 	dns.Question
 	flags
 	tcp     bool // whether the client used TCP
+	noWait  bool // fail with errMustWait instead of asking an upstream server
 	aliases int  // number of ExternalName Services that led to this question
 }
 
@@ -84,13 +85,16 @@ func (all blocks) find(name string) *block {
 	return all["."]
 }
 
-// resolve passes a query through its server block.
+// resolve passes a query through its server block. It returns nil for errMustWait.
 func (s *Server) resolve(ctx context.Context, all blocks, q query) *dns.Msg {
 	b := all.find(q.Name)
 	if b == nil {
 		return withRcode(dns.RcodeRefused)
 	}
 	m, err := b.handle(ctx, q)
+	if errors.Is(err, errMustWait) {
+		return nil
+	}
 	if err != nil {
 		if b.Errors {
 			s.errorLog.Do(func() {

@@ -68,6 +68,8 @@ func (s *Server) withForward(config corefile.Forward, next handler) handler {
 			return node, nil
 		case toNode && isSingleLabel(q.Question) && !f.node.knowContainers(time.Now()):
 			return withRcode(dns.RcodeNameError), nil
+		case q.noWait:
+			return nil, errMustWait
 		}
 		return f.resolve(ctx, q)
 	}

@@ -33,7 +33,11 @@ func (s *Server) withKubernetes(k *corefile.Kubernetes, all blocks, next handler
 			m.Ns[0].Header().Name = matched
 		case found.ExternalAlias != "" && q.aliases < maxAliases:
 			q.Name, q.aliases = found.ExternalAlias, q.aliases+1
-			m.Answer = append(m.Answer, s.resolve(ctx, all, q).Answer...) // as in CoreDNS, the CNAME alone is a success too
+			target := s.resolve(ctx, all, q)
+			if target == nil {
+				return nil, errMustWait
+			}
+			m.Answer = append(m.Answer, target.Answer...) // as in CoreDNS, the CNAME alone is a success too
 		}
 		return m, nil
 	}

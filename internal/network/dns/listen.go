@@ -89,7 +89,9 @@ func (s *Server) serveOn(ctx context.Context, l sockets) error {
 	defer l.close()
 	g, ctx := errgroup.WithContext(ctx)
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.serve(ctx, w, q) })
-	g.Go(func() error { return runServer(ctx, &dns.Server{PacketConn: l.udp, Handler: handler}) })
+	g.Go(func() error {
+		return runServer(ctx, &dns.Server{PacketConn: s.newInlineConn(ctx, l.udp), Handler: handler})
+	})
 	g.Go(func() error {
 		return runServer(ctx, &dns.Server{Listener: netutil.LimitListener(l.tcp, maxConnections), Handler: handler})
 	})

@@ -14,7 +14,7 @@ import (
 )
 
 // logQuery logs an exchange if the first log rule for its name selects the response's class.
-func (s *Server) logQuery(w dns.ResponseWriter, q, response *dns.Msg, took time.Duration) {
+func (s *Server) logQuery(w peer, q, response *dns.Msg, took time.Duration) {
 	name := q.Question[0].Name
 	b := s.blocks.Load().find(name)
 	if b == nil {
@@ -30,7 +30,7 @@ func (s *Server) logQuery(w dns.ResponseWriter, q, response *dns.Msg, took time.
 	}
 }
 
-func logValues(w dns.ResponseWriter, q, response *dns.Msg, took time.Duration) map[string]any {
+func logValues(w peer, q, response *dns.Msg, took time.Duration) map[string]any {
 	remote, port := splitAddr(w.RemoteAddr())
 	local, _ := splitAddr(w.LocalAddr())
 	question, edns := q.Question[0], q.IsEdns0()

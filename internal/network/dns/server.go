@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -208,11 +209,28 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 		return // drop the query; the client will retry
 	}
 	defer s.queries.Release(1)
+	if err := w.WriteMsg(s.respond(ctx, w, q, false)); err != nil {
+		s.log.Debug("Failed to send a DNS response", "to", w.RemoteAddr(), "err", err)
+	}
+}
+
+// peer has the addresses between which a query was sent.
+type peer interface {
+	LocalAddr() net.Addr
+	RemoteAddr() net.Addr
+}
+
+// respond returns the response to a query. If noWait is set and that needs an upstream server, it returns nil, and
+// neither logs nor reports the query.
+func (s *Server) respond(ctx context.Context, w peer, q *dns.Msg, noWait bool) *dns.Msg {
 	answer := new(dns.Msg).SetRcode(q, dns.RcodeRefused)
 	if _, clients := s.current(); clients.allows(w.RemoteAddr()) {
 		began := time.Now()
-		if !contain.Do("dns", nameIn(q), func() { answer = s.answer(ctx, q, overTCP(w)) }) {
+		if !contain.Do("dns", nameIn(q), func() { answer = s.answer(ctx, q, overTCP(w), noWait) }) {
 			answer.Rcode = dns.RcodeServerFailure
+		}
+		if answer == nil {
+			return nil
 		}
 		if len(q.Question) == 1 {
 			s.logQuery(w, q, answer, time.Since(began))
@@ -224,9 +242,7 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 	}
 	answer.Compress = true
 	answer.Truncate(responseLimit(w, q))
-	if err := w.WriteMsg(answer); err != nil {
-		s.log.Debug("Failed to send a DNS response", "to", w.RemoteAddr(), "err", err)
-	}
+	return answer
 }
 
 // nameIn returns the name that a query asks for, or "" if it has no question.
@@ -237,10 +253,10 @@ func nameIn(q *dns.Msg) string {
 	return q.Question[0].Name
 }
 
-func overTCP(w dns.ResponseWriter) bool { return w.RemoteAddr().Network() == "tcp" }
+func overTCP(w peer) bool { return w.RemoteAddr().Network() == "tcp" }
 
 // responseLimit returns the size of the largest response that the client accepts, in bytes.
-func responseLimit(w dns.ResponseWriter, q *dns.Msg) int {
+func responseLimit(w peer, q *dns.Msg) int {
 	if overTCP(w) {
 		return dns.MaxMsgSize
 	}
@@ -250,7 +266,7 @@ func responseLimit(w dns.ResponseWriter, q *dns.Msg) int {
 	return dns.MinMsgSize
 }
 
-func (s *Server) answer(ctx context.Context, q *dns.Msg, tcp bool) *dns.Msg {
+func (s *Server) answer(ctx context.Context, q *dns.Msg, tcp, noWait bool) *dns.Msg {
 	reply := new(dns.Msg).SetReply(q)
 	reply.RecursionAvailable = true
 	edns := q.IsEdns0()
@@ -265,7 +281,10 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, tcp bool) *dns.Msg {
 		reply.Rcode = dns.RcodeRefused
 		return reply
 	}
-	m := s.resolve(ctx, *s.blocks.Load(), query{Question: q.Question[0], flags: queryFlags(q), tcp: tcp})
+	m := s.resolve(ctx, *s.blocks.Load(), query{Question: q.Question[0], flags: queryFlags(q), tcp: tcp, noWait: noWait})
+	if m == nil {
+		return nil
+	}
 	reply.Rcode, reply.Authoritative, reply.AuthenticatedData = m.Rcode, m.Authoritative, m.AuthenticatedData
 	reply.Answer, reply.Ns, reply.Extra = m.Answer, m.Ns, m.Extra
 	return reply
