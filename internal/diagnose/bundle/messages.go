@@ -1,11 +1,12 @@
 package bundle
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 )
 
 // plainReasons are the reasons of events and statuses whose messages consist of names and numbers only. Other messages
@@ -50,7 +51,7 @@ func reduceMessage(reason, message string) string {
 
 // leadingWords matches the words with which an error or a log message names what failed. Values follow a colon, a quote
 // or a bracket, or are not words.
-var leadingWords = regexp.MustCompile(`^(?:(?:[A-Za-z]+(?:'s|v[1-6])?)[,;.]?(?: |$))*(?:[A-Za-z]+: )?`)
+var leadingWords = lazyregexp.MustCompile(`^(?:(?:[A-Za-z]+(?:'s|v[1-6])?)[,;.]?(?: |$))*(?:[A-Za-z]+: )?`)
 
 // outline reduces free text to its leading words and its known causes.
 func outline(text string) string {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/persist"
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 	"github.com/proa-project/proa/internal/sys/process"
 	"github.com/proa-project/proa/internal/sys/redact"
 )
@@ -87,7 +88,7 @@ func (s secrets) addCluster(ctx context.Context, api kubernetes.Interface) error
 	)
 }
 
-var secretName = regexp.MustCompile(`(?i)password|token|secret|accesskey|^auth$|header|^value$`)
+var secretName = lazyregexp.MustCompile(`(?i)password|token|secret|accesskey|^auth$|header|^value$`)
 
 // addHost adds the credentials found in the node's configuration files and in the server's settings and environment. It
 // skips files that it cannot read; the bundle does not include those files.
@@ -133,15 +134,15 @@ func (s secrets) addSettings(n *yaml.Node, secret bool) {
 }
 
 // credentials are patterns for text that looks like a credential. Everything after the first capture group is redacted.
-var credentials = []*regexp.Regexp{
-	regexp.MustCompile(`(lifecycle hook \()[^\n]*`), // a hook's command and output
-	regexp.MustCompile(`(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?:-----END [A-Z ]*-----|$)`),
-	regexp.MustCompile(`(://)[^\s"/]*@`),                          // the user and password of a URL
-	regexp.MustCompile(`(https?://[^\s"?]*\?)[^\s"\\]+`),          // the query string of a URL
-	regexp.MustCompile(`(?i)(\b(?:bearer|basic) )[\w.~+/=-]{8,}`), // an Authorization header
-	regexp.MustCompile(`()\beyJ[\w-]+\.[\w-]+\.[\w-]*`),           // a JWT
-	regexp.MustCompile(`(\b[a-z0-9]{6}\.)[a-z0-9]{16}\b`),         // a join token
-	regexp.MustCompile(`(?i)((?:password|passwd|token|api[_-]?key)(?:=|\\?": ?)\\?"?)[^\s"\\,]+`),
+var credentials = []*lazyregexp.Regexp{
+	lazyregexp.MustCompile(`(lifecycle hook \()[^\n]*`), // a hook's command and output
+	lazyregexp.MustCompile(`(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?:-----END [A-Z ]*-----|$)`),
+	lazyregexp.MustCompile(`(://)[^\s"/]*@`),                          // the user and password of a URL
+	lazyregexp.MustCompile(`(https?://[^\s"?]*\?)[^\s"\\]+`),          // the query string of a URL
+	lazyregexp.MustCompile(`(?i)(\b(?:bearer|basic) )[\w.~+/=-]{8,}`), // an Authorization header
+	lazyregexp.MustCompile(`()\beyJ[\w-]+\.[\w-]+\.[\w-]*`),           // a JWT
+	lazyregexp.MustCompile(`(\b[a-z0-9]{6}\.)[a-z0-9]{16}\b`),         // a join token
+	lazyregexp.MustCompile(`(?i)((?:password|passwd|token|api[_-]?key)(?:=|\\?": ?)\\?"?)[^\s"\\,]+`),
 }
 
 // mask matches the zero bytes with which the scrubber overwrites secrets.

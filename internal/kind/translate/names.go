@@ -3,10 +3,10 @@ package translate
 import (
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/proa-project/proa/internal/config/nodespec"
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 	controlPlaneSuffix = "-control-plane"
 )
 
-var validInProa = regexp.MustCompile(`^[-a-z0-9]{0,26}[a-z0-9]$`)
+var validInProa = lazyregexp.MustCompile(`^[-a-z0-9]{0,26}[a-z0-9]$`)
 
 // ProaName returns proa's name for a kind cluster: kind-NAME, or an abbreviation if proa does not allow that.
 func ProaName(name string) string {
@@ -54,7 +54,7 @@ func nodeName(cluster string, i int) string {
 	return fmt.Sprint(cluster, "-worker", i)
 }
 
-var versionTag = regexp.MustCompile(`(?:^|:)v?(1\.\d+)(?:[-._+][^/:]*)?$`)
+var versionTag = lazyregexp.MustCompile(`(?:^|:)v?(1\.\d+)(?:[-._+][^/:]*)?$`)
 
 // Minor returns the minor version, such as 1.35, in a Kubernetes version or in an image's tag; "" if there is none.
 func Minor(image string) string {

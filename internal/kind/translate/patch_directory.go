@@ -4,13 +4,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
 // patchFile matches the files that kubeadm reads from patches.directory, and captures their target.
-var patchFile = regexp.MustCompile(
+var patchFile = lazyregexp.MustCompile(
 	`^(kube-apiserver|kube-controller-manager|kube-scheduler|etcd|corednsdeployment|kubeletconfiguration).*\.(yaml|json)$`)
 
 // patchDirectory applies the files in which kubeadm finds patches for a node's kubelet and for the control plane's pods.

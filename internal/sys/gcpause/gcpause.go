@@ -1,7 +1,7 @@
 // Package gcpause disables garbage collection during package initialization. Initialization allocates 10 MB of
-// long-lived data, so those collections free nothing, and skipping them cuts startup time by a tenth. Go initializes
-// packages in import path order where dependencies allow, so this package, which has no dependencies, runs before the
-// large ones.
+// long-lived data, so those collections free nothing, and skipping them cuts startup time by a tenth. It also prepares the
+// heap for that data. Go initializes packages in import path order where dependencies allow, so this package, which
+// imports only syscall and the runtime, runs before the large ones.
 package gcpause
 
 import _ "unsafe" // for go:linkname

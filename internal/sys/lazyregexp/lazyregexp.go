@@ -1,5 +1,5 @@
 // Package lazyregexp compiles a regular expression on first use. Every process of proa initializes all packages, and
-// most never use the patterns of `proa why`, which take a tenth of that time to compile.
+// uses few of their patterns, which would take a tenth of that time to compile.
 package lazyregexp
 
 import (

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ const maxRelaxed = 2 * time.Second
 // RelaxGC makes garbage collections less frequent until restore is called, and for at most maxRelaxed. It is meant for
 // startup, when most allocations stay live and collections free little.
 func RelaxGC() (restore func()) {
+	go runtime.GC() // frees the ballast of package gcpause, which would count as live data
 	previous := debug.SetGCPercent(startupGCPercent)
 	restore = sync.OnceFunc(func() { debug.SetGCPercent(previous) })
 	time.AfterFunc(maxRelaxed, restore)

@@ -2,7 +2,6 @@ package podspec
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -12,6 +11,7 @@ import (
 	"k8s.io/component-helpers/node/util/sysctl"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 )
 
 func isPrivileged(c *v1.SecurityContext) bool { return c != nil && isTrue(c.Privileged) }
@@ -70,7 +70,7 @@ const (
 )
 
 // sysctlName matches sysctl names. As in sysctl(8), segments are separated by dots or slashes.
-var sysctlName = regexp.MustCompile(`^(` + sysctlPart + `[\./])*` + sysctlPart + `$`)
+var sysctlName = lazyregexp.MustCompile(`^(` + sysctlPart + `[\./])*` + sysctlPart + `$`)
 
 func (s *scope) checkSysctls(sysctls []v1.Sysctl, path *field.Path) field.ErrorList {
 	var errs field.ErrorList

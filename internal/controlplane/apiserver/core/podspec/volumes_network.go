@@ -3,7 +3,6 @@ package podspec
 import (
 	"net"
 	"path"
-	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -11,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 )
 
 // In-tree volume types for specific storage systems. CSI drivers have replaced most of them, but their fields are still
@@ -46,10 +46,10 @@ func CheckNFS(v *v1.NFSVolumeSource, at *field.Path) field.ErrorList {
 }
 
 // iscsiNames matches the three forms of iSCSI names (RFC 3720, RFC 3980).
-var iscsiNames = map[string]*regexp.Regexp{
-	"iqn": regexp.MustCompile(`iqn\.\d{4}-\d{2}\.([[:alnum:]-.]+)(:[^,;*&$|\s]+)$`),
-	"eui": regexp.MustCompile(`^eui.[[:alnum:]]{16}$`),
-	"naa": regexp.MustCompile(`^naa.[[:alnum:]]{32}$`),
+var iscsiNames = map[string]*lazyregexp.Regexp{
+	"iqn": lazyregexp.MustCompile(`iqn\.\d{4}-\d{2}\.([[:alnum:]-.]+)(:[^,;*&$|\s]+)$`),
+	"eui": lazyregexp.MustCompile(`^eui.[[:alnum:]]{16}$`),
+	"naa": lazyregexp.MustCompile(`^naa.[[:alnum:]]{32}$`),
 }
 
 // ISCSIName reports whether name has a known iSCSI prefix (iqn, eui or naa), and whether it is valid.

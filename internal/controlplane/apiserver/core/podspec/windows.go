@@ -2,7 +2,6 @@ package podspec
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -10,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/sys/lazyregexp"
 )
 
 // checkOS rejects fields that the pod's operating system does not support.
@@ -146,11 +146,11 @@ const (
 
 // Windows account names: https://learn.microsoft.com/windows-server/identity/ad-ds/manage/understand-active-directory-naming
 var (
-	controlCharacters = regexp.MustCompile(`[[:cntrl:]]+`)
-	netBIOSName       = regexp.MustCompile(`^[^\\/:\*\?"<>|\.][^\\/:\*\?"<>|]{0,14}$`)
-	accountDomain     = regexp.MustCompile(`^` + accountLabel + `(?:\.` + accountLabel + `)*$`)
-	userNameRejected  = regexp.MustCompile(`["/\\:;|=,\+\*\?<>@\[\]]`)
-	dotsAndSpaces     = regexp.MustCompile(`^[\. ]+$`)
+	controlCharacters = lazyregexp.MustCompile(`[[:cntrl:]]+`)
+	netBIOSName       = lazyregexp.MustCompile(`^[^\\/:\*\?"<>|\.][^\\/:\*\?"<>|]{0,14}$`)
+	accountDomain     = lazyregexp.MustCompile(`^` + accountLabel + `(?:\.` + accountLabel + `)*$`)
+	userNameRejected  = lazyregexp.MustCompile(`["/\\:;|=,\+\*\?<>@\[\]]`)
+	dotsAndSpaces     = lazyregexp.MustCompile(`^[\. ]+$`)
 )
 
 const accountLabel = `[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?`
