@@ -119,7 +119,11 @@ func (p *pendingStatus) delay(now time.Time, others int) time.Duration {
 	if !p.transient && isUrgent(&p.object.Status, &p.status) && isUrgent(ownPart(p.sent), ownPart(p.status)) {
 		return 0
 	}
-	until := p.unsentSince.Add(min(mergeWindow+time.Duration(others)*windowPerPod, maxWindow))
+	window := min(mergeWindow+time.Duration(others)*windowPerPod, maxWindow)
+	if p.object.DeletionTimestamp != nil { // the deletion has changed observedGeneration, and the final status follows
+		window = maxWindow
+	}
+	until := p.unsentSince.Add(window)
 	if next := p.lastSent.Add(minInterval); next.After(until) {
 		until = next
 	}

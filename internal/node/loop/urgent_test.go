@@ -164,6 +164,20 @@ func TestWindowGrowsInABurst(t *testing.T) {
 	}
 }
 
+func TestTheGenerationOfADeletionWaitsForTheFinalStatus(t *testing.T) {
+	now := time.Unix(1000, 0)
+	pod := &v1.Pod{Status: v1.PodStatus{Phase: v1.PodRunning, ObservedGeneration: 1}}
+	pod.DeletionTimestamp = &metav1.Time{Time: now}
+	p := pendingStatus{object: pod, sent: pod.Status, status: v1.PodStatus{Phase: v1.PodRunning, ObservedGeneration: 2}, unsentSince: now}
+	if got := p.delay(now, 0); got != 3*time.Second {
+		t.Errorf("the new generation waits %s, want 3s", got)
+	}
+	p.status.Phase = v1.PodSucceeded
+	if got := p.delay(now, 0); got != 0 {
+		t.Errorf("the final status waits %s, want no delay", got)
+	}
+}
+
 func TestAnOverwrittenStatusIsRestoredAfterADelay(t *testing.T) {
 	condition := func(c v1.PodConditionType) v1.PodCondition { return v1.PodCondition{Type: c, Status: v1.ConditionTrue} }
 	scheduled, ready, foreign := condition(v1.PodScheduled), condition(v1.PodReady), condition("Test")

@@ -3,6 +3,7 @@ package loop
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -31,11 +32,18 @@ type worker struct {
 	published
 
 	memory  podlife.Memory
+	saved   journaled
 	running map[string]*runningAction     // by action ID
 	waiting map[string]context.CancelFunc // by the ID of a failed action; see wakeOnChange
 
 	timer       clock.Timer
 	clockOffset time.Duration // sum of the wall clock's jumps at the last decision
+}
+
+// journaled is what the pod's entry in the journal was made from.
+type journaled struct {
+	pod    *v1.Pod
+	memory podlife.Memory
 }
 
 func newWorker(l *Loop, pod *v1.Pod, static bool, m podlife.Memory) *worker {
@@ -221,12 +229,18 @@ func (w *worker) apiObject() *v1.Pod {
 
 // saveMemory writes the pod's persistent state to disk and reports whether that state has changed.
 func (w *worker) saveMemory() bool {
+	if w.saved.pod == w.pod && reflect.DeepEqual(&w.saved.memory, &w.memory) { // cheaper than encoding the entry
+		return false
+	}
+	w.saved.pod, w.saved.memory = w.pod, w.memory
+
 	entry := journal.Entry{UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Memory: w.memory, Pod: terminationSpec(&w.pod.Spec)}
 	if w.static {
 		entry.Source = w.pod.Annotations[podlife.AnnotationSource]
 	}
 	changed, err := w.loop.cfg.Journal.Save(entry)
 	if err != nil {
+		w.saved.pod = nil
 		// Not fatal: the saved state is needed only after an agent restart.
 		w.loop.cfg.Log.Error("Failed to save pod state to the journal", pods.LogAttr(w.pod), "err", err)
 	}
