@@ -232,7 +232,24 @@ func (b *Backend) newWatchCache(
 		w.cacher.Stop()
 		destroy()
 	}
+	if c.GroupResource == (schema.GroupResource{Resource: "pods"}) {
+		w.Interface = uncachedDeletes{delegator, raw}
+	}
 	return w, nil
+}
+
+// uncachedDeletes reads an object from etcd to delete it. A graceful deletion has just updated the object, so an attempt
+// with the cache's version would pass admission, be written to etcd's log, and fail.
+type uncachedDeletes struct {
+	storage.Interface
+	raw storage.Interface
+}
+
+func (s uncachedDeletes) Delete(
+	ctx context.Context, key string, out runtime.Object, p *storage.Preconditions, check storage.ValidateObjectFunc,
+	_ runtime.Object, o storage.DeleteOptions,
+) error {
+	return s.raw.Delete(ctx, key, out, p, check, nil, o)
 }
 
 func (b *Backend) addCacher(c *cacher.Cacher) {

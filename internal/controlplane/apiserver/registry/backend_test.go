@@ -73,3 +73,27 @@ func newBackend(t *testing.T) *Backend {
 	t.Cleanup(b.Stop)
 	return b
 }
+
+func TestAPodIsDeletedAtTheFirstAttemptAfterAnUpdate(t *testing.T) {
+	b := newBackend(t)
+	pods := open(t, b.Options(schema.GroupResource{Resource: "pods"}, "pods", unstructured.UnstructuredJSONScheme, nil, true))
+	must := boats{t: t}.must
+	must(b.WaitReady(t.Context()))
+	for range 20 {
+		const key = "/pods/n/p"
+		pod, out := &unstructured.Unstructured{}, &unstructured.Unstructured{}
+		must(pod.UnmarshalJSON([]byte(`{"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "n", "name": "p"}}`)))
+		must(pods.Create(t.Context(), key, pod, out, 0))
+		must(pods.Get(t.Context(), key, storage.GetOptions{ResourceVersion: out.GetResourceVersion()}, out))
+		pod.SetDeletionGracePeriodSeconds(new(int64(0)))
+		update := storage.SimpleUpdate(func(runtime.Object) (runtime.Object, error) { return pod, nil })
+		must(pods.GuaranteedUpdate(t.Context(), key, out, false, nil, update, nil))
+
+		attempts := 0
+		count := func(context.Context, runtime.Object) error { attempts++; return nil }
+		must(pods.Delete(t.Context(), key, out, nil, count, nil, storage.DeleteOptions{}))
+		if attempts != 1 {
+			t.Fatalf("the deletion was validated %d times, want once", attempts)
+		}
+	}
+}

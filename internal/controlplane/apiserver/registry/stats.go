@@ -8,7 +8,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apiserver/pkg/registry/generic"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/storage/etcd3/metrics"
@@ -50,7 +49,7 @@ func (b *Backend) measured(decorate generic.StorageDecorator) generic.StorageDec
 // As upstream, objects count as large after a restart until one of them is written or listed from etcd.
 func (b *Backend) reportStats(ctx context.Context, gr schema.GroupResource, s storage.Interface) {
 	defer metrics.DeleteStoreStats(gr)
-	for delay := firstStatsDelay; pace.Sleep(ctx, delay); delay = wait.Jitter(statsInterval, 0.2) {
+	for delay := firstStatsDelay; pace.Sleep(ctx, delay); delay = untilNextStats(time.Since(epoch)) {
 		stats, err := s.Stats(ctx)
 		if err == nil {
 			b.Stats.Set(gr.String(), stats)
@@ -58,6 +57,10 @@ func (b *Backend) reportStats(ctx context.Context, gr schema.GroupResource, s st
 		metrics.UpdateStoreStats(gr, stats, err)
 	}
 }
+
+// untilNextStats makes all resources measure at the same time. Each measurement waits for a progress notification, which
+// etcd sends to every watch cache, so measurements that share none cost the square of their number.
+func untilNextStats(now time.Duration) time.Duration { return statsInterval - now%statsInterval }
 
 // keysBelow returns a function that lists the keys of an uncached storage. A watch cache provides its own.
 func (b *Backend) keysBelow(prefix string) storage.KeysFunc {
