@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -27,9 +28,10 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	links := map[int]bool{everyLink: true}
 	for {
 		var retry <-chan time.Time
-		restored, err := n.repair()
+		restored, err := n.repair(links)
 		if err != nil {
 			log.Warn("Failed to repair the pod network", "err", err)
 			retry = time.After(10 * repairPause)
@@ -44,19 +46,25 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 		case <-ctx.Done():
 			return nil
 		case <-retry:
-		case _, ok := <-removals:
+			links[everyLink] = true
+		case removed, ok := <-removals:
 			if !ok {
 				return removalsEnded(ctx)
 			}
+			links = removed
+			links[everyLink] = links[everyLink] || err != nil
 		}
 	}
 }
 
-// repair restores the bridge that holds the node's addresses, and any missing pod routes. It returns how many pods'
-// routes it restored.
-func (n *Network) repair() (restored int, err error) {
-	if err := addNodeLink(n.current()); err != nil {
-		return 0, err
+// repair restores the bridge that holds the node's addresses, and any missing pod routes. links are those that have lost
+// something. It returns how many pods' routes it restored.
+func (n *Network) repair(links map[int]bool) (restored int, err error) {
+	bridge, err := netlink.LinkByName(nodeLinkName(n.config.ClusterID))
+	if err != nil || links[everyLink] || links[bridge.Attrs().Index] || bridge.Attrs().Flags&net.FlagUp == 0 {
+		if err := addNodeLink(n.current()); err != nil {
+			return 0, err
+		}
 	}
 	without, err := n.podsWithoutRoute()
 	if err != nil {

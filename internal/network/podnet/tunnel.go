@@ -76,6 +76,7 @@ type Tunnel struct {
 	tables    map[*nft.Family]*nft.Table // the tables last passed to filter.Apply
 	peers     []Peer                     // peers passed to the last Sync
 	applied   []Peer                     // peers applied by the last Sync; nil if it failed
+	closed    bool                       // the last Sync had no peers, and removed the links
 	wireguard wireguardLink
 	withheld  map[netip.Prefix]time.Time // by pod CIDR, since when each peer that must encrypt has had no session
 }
@@ -120,8 +121,14 @@ func (t *Tunnel) Sync(peers []Peer) error {
 	peers = slices.Clone(peers)
 	slices.SortFunc(peers, func(a, b Peer) int { return a.Pods.Addr().Compare(b.Pods.Addr()) })
 	if t.peers = peers; len(peers) == 0 {
-		return t.close()
+		if t.closed {
+			return nil
+		}
+		err := t.close()
+		t.closed = err == nil
+		return err
 	}
+	t.closed = false
 	t.wireguard.create()
 
 	// Update the nftables rules before the links are up, so that they are never unfiltered. Do so on every sync, because
