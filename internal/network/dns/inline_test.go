@@ -96,7 +96,8 @@ func TestAWaitingQueryHoldsUpNoOther(t *testing.T) {
 		asked <- struct{}{}
 		<-release
 		reply := new(dns.Msg).SetReply(q)
-		reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(192, 0, 2, 1)}}
+		header := dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}
+		reply.Answer = []dns.RR{&dns.A{Hdr: header, A: net.IPv4(192, 0, 2, 1)}}
 		_ = w.WriteMsg(reply)
 	})
 	server := serveCluster(t, testClient(t), func(*Config) {}, netip.MustParseAddr("127.153.0.2"))

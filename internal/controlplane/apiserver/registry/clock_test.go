@@ -31,7 +31,8 @@ func TestTimersAreAligned(t *testing.T) {
 }
 
 func TestResourcesAreMeasuredTogether(t *testing.T) {
-	for now, want := range map[time.Duration]time.Duration{5 * time.Second: time.Minute, 59 * time.Second: time.Minute, time.Minute: 2 * time.Minute} {
+	next := map[time.Duration]time.Duration{5 * time.Second: time.Minute, 59 * time.Second: time.Minute, time.Minute: 2 * time.Minute}
+	for now, want := range next {
 		if got := now + untilNextStats(now); got != want {
 			t.Errorf("after a measurement at %s, the next is at %s, want %s", now, got, want)
 		}
