@@ -143,11 +143,11 @@
   key: event Warning FailedCreatePodSandBox$
   upstream: 'unable to get OCI runtime for sandbox "ID": '
   proa: ^
-- reason: The messages about a hostPath of the wrong type are shorter.
+- reason: The message about a hostPath of the wrong type is worded differently.
   pod: ^volume-errors$
   key: event Warning FailedMount$
-  upstream: 'failed, \S+/missing is not a directory, unable to determine its type: path "\S+" does not exist|it''s a Directory'
-  proa: 'failed: \S+/missing is not a directory|it''s a directory'
+  upstream: 'it''s a Directory'
+  proa: 'it''s a directory'
 
 # Output that upstream loses
 - reason: An exec with a terminal sends its output after the end of its input too.
