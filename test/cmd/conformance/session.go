@@ -148,9 +148,6 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 			"--kubeconfig=" + proa.Kubeconfig(), "--kubectl-path=" + made.Kubectl(), "--e2e-output-dir=" + results.Logs(),
 		},
 	}
-	if !proa.Two { // another cluster of this machine may have /var/lib/kubelet
-		e2e.Args = append(e2e.Args, "--kubelet-root-dir="+proa.Data)
-	}
 	q := queue{budget: c.batch, runners: []runner{e2e}, results: results, out: os.Stderr}
 	return q.runAll(ctx, specs, c.parallel)
 }
