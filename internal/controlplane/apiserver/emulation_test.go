@@ -189,6 +189,22 @@ func TestGateDoesNotRequireAFieldOfALaterVersion(t *testing.T) {
 	s.expect("POST /apis/storage.k8s.io/v1/csidrivers", `{"metadata": {"name": "d"}}`, "201 ", "preventPodSchedulingIfMissing")
 }
 
+func TestAGatedFieldGetsNoDefaultFromAnotherThatIsSet(t *testing.T) {
+	t.Parallel()
+	s := startEmulating(t, &kubeversion.Selection{Version: "1.37"})
+	const pod = `{"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i",
+		"livenessProbe": {"httpGet": {"port": 1}}, "readinessProbe": {"httpGet": {"port": 1, "protocol": "HTTP2"}}}]}}`
+	s.expect("POST /api/v1/namespaces/default/pods", pod, `"f:httpGet":{".":{},"f:path":{},"f:port":{},"f:scheme":{}}`, `"protocol"`)
+}
+
+func TestTheClientManagesATaintsTimeInEveryVersion(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"1.37", "1.38"} {
+		startEmulating(t, &kubeversion.Selection{Version: version}).expect("POST /apis/resource.k8s.io/v1/devicetaintrules",
+			`{"metadata": {"name": "r"}, "spec": {"taint": {"key": "a", "effect": "None"}}}`, `"f:timeAdded"`)
+	}
+}
+
 func TestSchemasFollowTheVersion(t *testing.T) {
 	t.Parallel()
 	const event = `{"metadata": {"name": "e"}, "involvedObject": {"namespace": "default"}, "series": {"count": 2}}`

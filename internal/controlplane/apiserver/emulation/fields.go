@@ -51,29 +51,34 @@ func (s *fieldSet) stepsOf(t reflect.Type) (steps []step) {
 
 // usedBy reports whether an object, which may be nil, sets any of the fields.
 func (s *fieldSet) usedBy(obj any) bool {
-	return obj != nil && find(reflect.ValueOf(obj), s.stepsOf(reflect.TypeOf(obj)), false)
+	return obj != nil && find(reflect.ValueOf(obj), s.stepsOf(reflect.TypeOf(obj)), nil)
 }
 
 // clear unsets the fields, and reports whether any was set.
 func (s *fieldSet) clear(obj any) bool {
-	return find(reflect.ValueOf(obj), s.stepsOf(reflect.TypeOf(obj)), true)
+	return s.visit(obj, reflect.Value.SetZero)
 }
 
-// find reports whether the steps lead to a field that is set. It writes nothing but those, and only if unset is true.
-func find(v reflect.Value, steps []step, unset bool) (found bool) {
+// visit calls edit for each of the fields that is set, and reports whether there was one.
+func (s *fieldSet) visit(obj any, edit func(field reflect.Value)) bool {
+	return find(reflect.ValueOf(obj), s.stepsOf(reflect.TypeOf(obj)), edit)
+}
+
+// find reports whether the steps lead to a field that is set. It passes those to edit, and writes nothing if that is nil.
+func find(v reflect.Value, steps []step, edit func(reflect.Value)) (found bool) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		return find(v.Elem(), steps, unset)
+		return find(v.Elem(), steps, edit)
 	case reflect.Slice:
 		for i := range v.Len() {
-			found = find(v.Index(i), steps, unset) || found
+			found = find(v.Index(i), steps, edit) || found
 		}
 	case reflect.Map:
 		for key, value := range v.Seq2() {
 			copied := reflect.New(value.Type()).Elem() // a map's values are not addressable
 			copied.Set(value)
-			if find(copied, steps, unset) {
-				if found = true; unset {
+			if find(copied, steps, edit) {
+				if found = true; edit != nil {
 					v.SetMapIndex(key, copied)
 				}
 			}
@@ -81,10 +86,10 @@ func find(v reflect.Value, steps []step, unset bool) (found bool) {
 	case reflect.Struct:
 		for _, s := range steps {
 			if f := v.FieldByIndex(s.Index); s.next != nil {
-				found = find(f, s.next, unset) || found
+				found = find(f, s.next, edit) || found
 			} else if !f.IsZero() {
-				if found = true; unset {
-					f.SetZero()
+				if found = true; edit != nil {
+					edit(f)
 				}
 			}
 		}

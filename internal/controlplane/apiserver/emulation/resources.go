@@ -64,10 +64,14 @@ func (e *Emulator) removeFields(r *resource.Resource) {
 
 func withoutDefault(setDefaults func(runtime.Object), fields *fieldSet) func(runtime.Object) {
 	return func(obj runtime.Object) {
-		given := fields.usedBy(obj)
-		if setDefaults(obj); !given {
-			fields.clear(obj)
-		}
+		given := map[any]bool{} // by address
+		fields.visit(obj, func(f reflect.Value) { given[f.Addr().Interface()] = true })
+		setDefaults(obj)
+		fields.visit(obj, func(f reflect.Value) {
+			if !given[f.Addr().Interface()] {
+				f.SetZero()
+			}
+		})
 	}
 }
 
