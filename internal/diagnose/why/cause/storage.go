@@ -198,7 +198,8 @@ func unprovisioned(e *pass, claim finding.Ref) []Finding {
 // missingData reports a claim that is held, so that its pods do not start on an empty volume.
 func missingData(e *pass, c *v1.PersistentVolumeClaim) Finding {
 	f := Finding{Reason: "DataMissing", What: "lacks its data, so its pods do not start", Because: missingdata.Reason(c)}
-	restore := "restore the data on its node with `proa down`, `proa restore FILE --volumes` and `proa up`"
+	restore := "restore it from a backup with `proa restore SOURCE --claim " + c.Namespace + "/" + c.Name + "`; " +
+		"--to-node NODE puts it on another node"
 	pv := volumes.find(e, "", c.Spec.VolumeName)
 	if pv != nil && localpath.Path(pv) != nil && pv.Annotations[storagehelpers.AnnDynamicallyProvisioned] != localpath.Provisioner {
 		restore = "put its data back in " + printable.Word(*localpath.Path(pv)) + " on its node, and run `proa restart` there"

@@ -51,7 +51,7 @@ lost data of the built-in class:
   objects:
   - &lost {<<: *uploads, metadata: {name: data, namespace: shop, annotations: {proa.dev/missing-data: it was lost}}}
   - {<<: *uploadsVolume, metadata: {name: pv, annotations: {pv.kubernetes.io/provisioned-by: proa.dev/local-path}}}
-  want: ['error .*data lacks its data.* -> restore .*`proa restore ']
+  want: ['error .*data lacks its data.* -> restore it from a backup with `proa restore SOURCE --claim shop/data`']
 
 lost data of a local volume:
   objects: [*lost, *uploadsVolume]
