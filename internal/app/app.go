@@ -24,7 +24,6 @@ import (
 	"github.com/proa-project/proa/internal/sys/logging"
 	"github.com/proa-project/proa/internal/sys/memory"
 	"github.com/proa-project/proa/internal/sys/process"
-	"github.com/proa-project/proa/internal/sys/timerslack"
 	"github.com/proa-project/proa/internal/sys/wallclock"
 )
 
@@ -217,12 +216,6 @@ func (s *system) started(ctx context.Context, components *errgroup.Group) {
 	components.Go(func() error {
 		if err := memory.Reclaim(ctx); err != nil {
 			s.log.Warn("Failed to release unused memory", "err", err)
-		}
-		return nil
-	})
-	components.Go(func() error {
-		if err := timerslack.Run(ctx); err != nil {
-			s.log.Debug("Failed to slow down the Go runtime's monitor thread", "err", err)
 		}
 		return nil
 	})
