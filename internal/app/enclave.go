@@ -6,7 +6,6 @@ import (
 	"github.com/proa-project/proa/internal/cluster/isolation/container"
 	"github.com/proa-project/proa/internal/cluster/isolation/rootless"
 	"github.com/proa-project/proa/internal/cluster/state/host"
-	"github.com/proa-project/proa/internal/node/machine"
 )
 
 // hostSocket returns the function that creates sockets in the host's network namespace, or nil if this process runs there.
@@ -34,10 +33,4 @@ func (s *system) isPrimary() bool {
 func (s *system) ownsManifests() bool {
 	isKubeadms := host.Dirs(s.layout).HasKubeadmNode() && os.Getenv(container.Env) != container.NodeImage
 	return s.node.primary && s.enclave == nil && !isKubeadms
-}
-
-// hasPrivateData reports whether pods may have stored data in the node's private host paths.
-func (s *system) hasPrivateData() bool {
-	stored, err := machine.AddedPaths(s.layout)
-	return err != nil || len(stored) > 0
 }

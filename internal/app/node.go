@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
 	"github.com/proa-project/proa/internal/cluster/state/datadir"
 	"github.com/proa-project/proa/internal/cluster/state/host"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership"
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -23,6 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nodenet"
 	"github.com/proa-project/proa/internal/network/proxy"
 	"github.com/proa-project/proa/internal/node/kubelet"
+	"github.com/proa-project/proa/internal/node/machine"
 	"github.com/proa-project/proa/internal/node/nodeconfig"
 	"github.com/proa-project/proa/internal/runtime/cri"
 )
@@ -39,8 +41,10 @@ func (s *system) readSettings() (err error) {
 		return err
 	}
 	s.node.criSocket, s.node.cni = s.cluster.Runtime, s.cluster.CNI
+	s.node.settings.ClusterDNS = host.CurrentServiceIPs(config.PeekCluster(s.config.NodeFiles()), s.node.settings.ClusterDNS)
 
-	paths, err := host.OpenPaths(s.config, s.cluster, datadir.NameOf(s.layout.Data) == datadir.DefaultName, s.hasPrivateData)
+	isDefault := datadir.NameOf(s.layout.Data) == datadir.DefaultName
+	paths, err := host.OpenPaths(s.config, s.cluster, isDefault, func() bool { return machine.HasAddedFiles(s.layout) })
 	s.node.settings.PrivateHostPaths = paths.Private(s.config.Node.PrivateHostPaths)
 	s.node.guest = paths == host.OwnPaths && s.node.settings.PrivateHostPaths
 	return err

@@ -23,6 +23,7 @@ func TestCopyWithItsTemplatesRangesMoves(t *testing.T) {
 	l := newTemplate(t, "")
 
 	// A copy keeps the ranges of a template that the host does not list, as it did in earlier releases.
+	// "stopped" gets them back from an interrupted restore.
 	l.Must(`proa down --name base; mv /var/lib/proa-clusters/* .
 		for name in stopped served running; do
 			proa up --name $name --from base; grep -F 10.42.0.0/16 /var/lib/proa.d/$name/cluster.json
@@ -30,8 +31,9 @@ func TestCopyWithItsTemplatesRangesMoves(t *testing.T) {
 			[ $name = running ] || { proa down --name $name; mv /var/lib/proa-clusters/* .; }
 		done
 		find . -maxdepth 1 -type l -exec mv -t /var/lib/proa-clusters {} +
-		for name in stopped served running; do
-			sed -i '/"ownRanges"/d; s/\("template": .*\),$/\1/' /var/lib/proa.d/$name/cluster.json
+		interrupted=/var/lib/proa.d/stopped/restore.ready; mkdir $interrupted; cp $interrupted/../cluster.json $interrupted
+		for dir in $interrupted /var/lib/proa.d/served /var/lib/proa.d/running; do
+			sed -i '/"ownRanges"/d; s/\("template": .*\),$/\1/' $dir/cluster.json
 		done`)
 
 	l.Expect("gets its own now", "proa restart --name running")

@@ -210,7 +210,8 @@ func addressFields(object runtime.Object) (fields []*string) {
 	return fields
 }
 
-// storedServiceIPs names the ConfigMaps and pods that have the IPv4 address of a Service which is about to move.
+// storedServiceIPs names the ConfigMaps, Secrets, pods and applied manifests of Services that have the IPv4 address of a
+// Service which is about to move.
 func storedServiceIPs(all objects, moves cidrs.Moves) (names []string) {
 	moving := sets.New[string]()
 	for s := range each[*v1.Service](all) {
@@ -224,9 +225,19 @@ func storedServiceIPs(all objects, moves cidrs.Moves) (names []string) {
 			names = append(names, "ConfigMap "+m.Namespace+"/"+m.Name)
 		}
 	}
+	for s := range each[*v1.Secret](all) {
+		if stores(fmt.Sprintf("%s", s.Data)) {
+			names = append(names, "Secret "+s.Namespace+"/"+s.Name)
+		}
+	}
 	for pod := range each[*v1.Pod](all) {
 		if stores(pod.Spec.String()) {
 			names = append(names, "pod "+pod.Namespace+"/"+pod.Name)
+		}
+	}
+	for s := range each[*v1.Service](all) {
+		if stores(s.Annotations[v1.LastAppliedConfigAnnotation]) {
+			names = append(names, "the manifest of Service "+s.Namespace+"/"+s.Name)
 		}
 	}
 	return names

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/cluster/state/host"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/cidrs"
 )
 
@@ -67,9 +68,30 @@ func TestACopyNamesTheObjectsThatStoreAServiceIP(t *testing.T) {
 	all := parse(t, "apiVersion: v1, kind: Service, spec: {clusterIPs: [10.43.0.7]}",
 		"apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: has}, data: {url: 'http://10.43.0.7:80'}",
 		"apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: lacks}, data: {url: 'http://10.43.0.70'}",
+		"apiVersion: v1, kind: Secret, metadata: {namespace: a, name: has}, data: {host: MTAuNDMuMC43}",
+		"apiVersion: v1, kind: Service, spec: {clusterIPs: [10.43.0.8]}, metadata: {namespace: a, name: fixed, "+
+			`annotations: {kubectl.kubernetes.io/last-applied-configuration: '{"spec":{"clusterIP":"10.43.0.8"}}'}}`,
 		aPod+"metadata: {namespace: a, name: has}, spec: {hostAliases: [{ip: 10.43.0.7}]}")
 	got := storedServiceIPs(all, cidrs.Moves{templateServices: netip.MustParsePrefix("10.45.0.0/16")})
-	if want := []string{"ConfigMap a/has", "pod a/has"}; !slices.Equal(got, want) {
+	if want := []string{"ConfigMap a/has", "Secret a/has", "pod a/has", "the manifest of Service a/fixed"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestACopyKeepsTheRangesThatItsStateHas(t *testing.T) {
+	before := config.Cluster{Node: "n", Template: "base", Ranges: cidrs.Ranges{Cluster: templatePods, Service: templateServices}}
+	moved := moveCluster(before, cidrs.Moves{
+		templatePods: netip.MustParsePrefix("10.44.0.0/16"), templateServices: netip.MustParsePrefix("10.45.0.0/16"),
+	})
+	for _, inState := range []config.Cluster{before, moved} {
+		all := parse(t, fmt.Sprintf("apiVersion: v1, kind: Node, metadata: {name: n1}, spec: {podCIDR: %s}", inState.PodRanges()[0]),
+			fmt.Sprintf("apiVersion: networking.k8s.io/v1, kind: ServiceCIDR, spec: {cidrs: [%s]}", inState.Ranges.Service))
+		got := withRangesOfState(before, moved, all)
+		if !slices.Equal(got.Ranges.All(), inState.Ranges.All()) || !slices.Equal(got.FormerRanges, inState.FormerRanges) {
+			t.Errorf("got %v, want the ranges of %v", got, inState)
+		}
+		if got := withRangesOfState(before, config.Cluster{}, all); !slices.Equal(got.Ranges.All(), before.Ranges.All()) {
+			t.Errorf("without an earlier move: got %v", got)
+		}
 	}
 }

@@ -7,6 +7,10 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/host"
@@ -47,6 +51,7 @@ func Separate(ctx context.Context, progress notice.Func, c config.Config) error 
 		if err != nil {
 			return err
 		}
+		cluster = withRangesOfState(cluster, host.Reserved(l), all)
 		// The flags of an existing cluster request no move.
 		if warnings, err = stageAddresses(config.Config{Layout: l}, staging, cluster, all); err != nil {
 			return err
@@ -69,6 +74,23 @@ func Separate(ctx context.Context, progress notice.Func, c config.Config) error 
 		progress.Warnf("%v", printable.Line(warning))
 	}
 	return backup.Install(l)
+}
+
+// withRangesOfState gives a cluster the ranges of an earlier move if its objects have them. A restore of only the settings
+// can bring back the cluster.json from before that move.
+func withRangesOfState(c, moved config.Cluster, all objects) config.Cluster {
+	hasPods := slices.ContainsFunc(slices.Collect(each[*v1.Node](all)), func(node *v1.Node) bool {
+		pods, _ := netip.ParsePrefix(node.Spec.PodCIDR) // an invalid one matches nothing
+		return slices.Contains(moved.PodRanges(), pods)
+	})
+	hasServices := slices.ContainsFunc(slices.Collect(each[*networkingv1.ServiceCIDR](all)), func(o *networkingv1.ServiceCIDR) bool {
+		return slices.Contains(o.Spec.CIDRs, moved.Ranges.Service.String())
+	})
+	if hasPods && hasServices {
+		c.Ranges, c.FormerRanges = moved.Ranges, moved.FormerRanges
+		c.Pods, c.SecondPods = moved.Pods, moved.SecondPods
+	}
+	return c
 }
 
 // ownCodec returns the codec for the state of an existing cluster.

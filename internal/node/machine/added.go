@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -21,23 +22,35 @@ var notDataPatterns = slices.Concat(publicFiles, []string{
 
 // AddedPaths returns the topmost paths of a node, below its standard directories, in which pods or users have stored
 // data. Empty files do not count, because they may be mount points. The node need not be running.
-func AddedPaths(l layout.Layout) ([]string, error) {
+func AddedPaths(l layout.Layout) ([]string, error) { return pathsWith(l, hasContent) }
+
+// HasAddedFiles reports whether a node may have any file that proa has not put there. Unlike for AddedPaths, empty files and
+// symlinks count, because they can be an application's state.
+func HasAddedFiles(l layout.Layout) bool {
+	paths, err := pathsWith(l, func(file *beneath.Handle) bool { return !file.Info().IsDir() })
+	return err != nil || slices.ContainsFunc(paths, func(name string) bool {
+		_, linkErr := os.Readlink(path.Join(l.HostPaths(), name))
+		return linkErr != nil || standardLinks[name] == "" && !slices.Contains(programDirs, name)
+	})
+}
+
+func pathsWith(l layout.Layout, isData func(*beneath.Handle) bool) ([]string, error) {
 	top, err := beneath.PinTrusted(l.HostPaths())
 	if err != nil {
 		return nil, fspath.IgnoreNotExist(err)
 	}
 	defer top.Close()
-	return addedPaths(l, top, "/")
+	return addedPaths(l, top, "/", isData)
 }
 
-func addedPaths(l layout.Layout, file *beneath.Handle, name string) (added []string, err error) {
+func addedPaths(l layout.Layout, file *beneath.Handle, name string, isData func(*beneath.Handle) bool) (added []string, err error) {
 	matches := func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok }
 	isAtOrAbove := func(dir string) bool { return name == "/" || strings.HasPrefix(dir+"/", name+"/") }
 	switch {
 	case slices.ContainsFunc(notDataPatterns, matches):
 		return nil, nil
 	case !file.Info().IsDir() || !slices.ContainsFunc(slices.Concat(standardDirs, temporaryDirs, notDataPatterns), isAtOrAbove):
-		if hasContent(file) || file.Info().IsDir() && holdsContent(path.Join(l.HostPaths(), name)) {
+		if isData(file) || file.Info().IsDir() && holdsData(path.Join(l.HostPaths(), name), isData) {
 			return []string{name}, nil
 		}
 		return nil, nil
@@ -48,7 +61,7 @@ func addedPaths(l layout.Layout, file *beneath.Handle, name string) (added []str
 		child, childErr := file.Child(childName)
 		if childErr == nil {
 			var below []string
-			below, childErr = addedPaths(l, child, path.Join(name, childName))
+			below, childErr = addedPaths(l, child, path.Join(name, childName), isData)
 			added = append(added, below...)
 			_ = child.Close()
 		}
@@ -63,12 +76,12 @@ func hasContent(file *beneath.Handle) bool {
 	return file.Info().Mode().IsRegular() && file.Info().Size() > 0
 }
 
-// holdsContent reports whether a tree has a file that is not empty, or cannot be read.
-func holdsContent(dir string) bool {
+// holdsData reports whether a tree has a file that isData accepts, or cannot be read.
+func holdsData(dir string, isData func(*beneath.Handle) bool) bool {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	err := beneath.Walk(ctx, dir, func(file *beneath.Handle) error {
-		if hasContent(file) {
+		if isData(file) {
 			stop()
 		}
 		return nil

@@ -51,10 +51,17 @@ func PathsOf(l layout.Layout) (Paths, error) {
 }
 
 // choosesAgain reports whether a node's choice is deferred, and a new one would hide nothing from its pods: none is running,
-// and none has stored data in its private paths.
-func choosesAgain(l layout.Layout, hasData func() bool) bool {
+// and none has stored data in its private paths. Data makes the choice final, because the directory of a queue or a cache
+// may be empty at a later start.
+func choosesAgain(l layout.Layout, hasData func() bool) (bool, error) {
 	text, _ := os.ReadFile(pathsFile(l)) // PathsOf has read it
-	return strings.Contains(string(text), deferred) && !fspath.Exists(l.KeeperSocket()) && !hasData()
+	switch {
+	case !strings.Contains(string(text), deferred):
+		return false, nil
+	case hasData():
+		return false, SetPaths(l, OwnPaths)
+	}
+	return !fspath.Exists(l.KeeperSocket()), nil
 }
 
 // SetPaths makes the choice for a node that has not started yet.
@@ -115,8 +122,12 @@ func OpenPaths(c config.Config, saved config.Cluster, isDefault bool, hasData fu
 }
 
 func openPaths(list string, c config.Config, saved config.Cluster, isDefault bool, hasData func() bool) (Paths, error) {
-	if paths, err := PathsOf(c.Layout); err != nil || paths != "" && !choosesAgain(c.Layout, hasData) {
-		return paths, err
+	chosen, err := PathsOf(c.Layout)
+	if err != nil {
+		return "", err
+	}
+	if again, err := choosesAgain(c.Layout, hasData); chosen != "" && !again {
+		return chosen, err
 	}
 
 	facts := nodeFacts{

@@ -9,7 +9,6 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/plan"
-	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // newListedNode returns the configuration of a node that has never started.
@@ -97,22 +96,24 @@ func TestARestoredNodeGetsTheHostsPathsOnceTheOriginalIsGone(t *testing.T) {
 }
 
 func TestTheDefaultClusterChoosesAgainAfterAnEphemeralOne(t *testing.T) {
-	list := t.TempDir()
-	ephemeral, usual := newListedNode(t, list, plan.Host), newListedNode(t, list, plan.Host)
-	err := errors.Join(SetPaths(ephemeral.Layout, HostsPaths), StorePlan(ephemeral.Layout, plan.Plan{Lifetime: plan.Ephemeral}))
-	keeper, stored := usual.Layout.KeeperSocket(), filepath.Join(usual.Layout.HostPaths(), "data")
-	expect := func(when string, change error, want Paths) {
-		t.Helper()
-		got, err := openPaths(list, usual, config.Cluster{}, true, func() bool { return fspath.Exists(stored) })
-		if err := errors.Join(change, err); err != nil || got != want {
-			t.Fatalf("%s: got %q, %v; want %q", when, got, err, want)
+	for hadData, last := range map[bool]Paths{false: HostsPaths, true: OwnPaths} {
+		list := t.TempDir()
+		ephemeral, usual := newListedNode(t, list, plan.Host), newListedNode(t, list, plan.Host)
+		err := errors.Join(SetPaths(ephemeral.Layout, HostsPaths), StorePlan(ephemeral.Layout, plan.Plan{Lifetime: plan.Ephemeral}))
+		keeper, hasData := usual.Layout.KeeperSocket(), false
+		expect := func(when string, change error, want Paths) {
+			t.Helper()
+			got, err := openPaths(list, usual, config.Cluster{}, true, func() bool { return hasData })
+			if err := errors.Join(change, err); err != nil || got != want {
+				t.Fatalf("%s, data %t: got %q, %v; want %q", when, hadData, got, err, want)
+			}
 		}
-	}
 
-	expect("at its first start", err, OwnPaths)
-	expect("while the ephemeral cluster runs", nil, OwnPaths)
-	expect("while its pods run", errors.Join(os.RemoveAll(ephemeral.Layout.Data), os.WriteFile(keeper, nil, 0o600)), OwnPaths)
-	err = errors.Join(os.Remove(keeper), os.Mkdir(filepath.Dir(stored), 0o700), os.WriteFile(stored, []byte("x"), 0o600))
-	expect("while it has data", err, OwnPaths)
-	expect("after that", os.Remove(stored), HostsPaths)
+		expect("at its first start", err, OwnPaths)
+		expect("while the ephemeral cluster runs", nil, OwnPaths)
+		hasData = hadData
+		expect("while its pods run", errors.Join(os.RemoveAll(ephemeral.Layout.Data), os.WriteFile(keeper, nil, 0o600)), OwnPaths)
+		hasData = false
+		expect("with neither pods nor data", os.Remove(keeper), last)
+	}
 }

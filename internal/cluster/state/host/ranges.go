@@ -86,6 +86,12 @@ type TakenRanges struct {
 // reservationFile stands in for the cluster.json of a copy that is still being made, or moved to other ranges.
 func reservationFile(l layout.Layout) string { return filepath.Join(l.Node(), "reserved-ranges.json") }
 
+// Reserved returns a copy as ReserveRanges has last left it, or the zero value.
+func Reserved(l layout.Layout) config.Cluster {
+	c, _ := config.ReadCluster(reservationFile(l))
+	return c
+}
+
 // ReserveRanges adds a copy to the host's list of clusters, with the ranges that choose returns. No other cluster chooses
 // meanwhile.
 func ReserveRanges(l layout.Layout, choose func(TakenRanges) (config.Cluster, error)) error {
@@ -119,4 +125,19 @@ func ReserveRanges(l layout.Layout, choose func(TakenRanges) (config.Cluster, er
 		return err
 	}
 	return addToList(clustersDir, l)
+}
+
+// CurrentServiceIPs returns where a copy has the Services that its templates have at the given addresses, which may come from
+// an inherited setting. Other addresses stay as they are.
+func CurrentServiceIPs(c config.Cluster, addrs []string) (current []string) {
+	moves := cidrs.Moves{}
+	for _, from := range c.FormerRanges {
+		if to := cidrs.InFamily(c.Ranges.Services(), from.Addr()); to.Bits() == from.Bits() {
+			moves[from] = to
+		}
+	}
+	for _, addr := range addrs {
+		current = append(current, moves.Text(addr))
+	}
+	return current
 }
