@@ -48,6 +48,7 @@ var tutorialSteps = []struct{ script, want string }{
 	{"proa node remove extra 2>&1 || true; proa node remove extra --name dev", `add --name dev, or --name default`},
 	{"proa pod-cidr add 10.200.0.0/16; proa pod-cidr list", `10\.200\.0\.0/16`},
 	{"proa volume ls -o json", `^\{`},
+	{"proa volume move --from worker-1 --all --to worker-2", `node worker-1 has no claims`},
 	{"fails proa token create", `could not reach this cluster's local nodes`},
 
 	{"fails proa kubeconfig --name dev; fails proa image import busybox.tar --name default", `--cluster dev.*\n.*--cluster default`},

@@ -41,6 +41,7 @@ var trials = []trial{
 	{"image cache prune", `alone run`},
 
 	{"volume ls", `run | grep claim-of-$mark`},
+	{"volume move", `run default/claim-of-$mark --to $mark-worker | grep "is on node $mark-worker"`},
 
 	{"node list", `run | grep $mark-worker`},
 	{"node exec", `run $mark-worker -- hostname | grep $mark-worker`},
