@@ -52,7 +52,10 @@ func compareMoves(ctx context.Context, dir string, input backupInput) (_ Result,
 	for _, prepare := range []step{
 		func(context.Context) error { return input.fill(volume) },
 		command("cp", "-a", volume, dirs[0]),
-		own.proa("kubectl", "delete", "pod", "data"),
+		func(ctx context.Context) error {
+			_, err := c.Kubectl(ctx, "delete", "pod", "data")
+			return err
+		},
 		own.proa("node", "add", nodes[1]),
 	} {
 		if err := prepare(ctx); err != nil {
