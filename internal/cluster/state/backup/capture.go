@@ -57,28 +57,47 @@ func (c *capture) close() {
 	c.mirrors = nil
 }
 
-// maxPassesAhead limits the passes before the hooks, each of which copies what has changed during the previous one.
-const maxPassesAhead = 3
+// Each pass before the hooks copies what has changed during the previous one. There are up to usualPassesAhead, and
+// up to maxPassesAhead for as long as they catch up with the pods.
+const usualPassesAhead, maxPassesAhead = 3, 10
 
 // A pass that has read less than longRead bytes has spent its time on unchanged files, so another would be no shorter.
 // A file counts as at least leastRead.
 const longRead, leastRead = 64 << 20, 16 << 10
+
+// lap is what a pass before the hooks has done. The sizes are as in pass.
+type lap struct {
+	took        time.Duration
+	read, dirty int64
+}
+
+// needsAnotherPass reports whether one more pass would leave less to put aside, given those so far.
+func needsAnotherPass(laps []lap) bool {
+	last := laps[len(laps)-1]
+	switch {
+	case last.took < time.Second || last.read < longRead || len(laps) >= maxPassesAhead:
+		return false
+	case len(laps) < usualPassesAhead:
+		return true
+	}
+	// Pods that write faster than the network sends would only make each further pass upload as much again.
+	isCatchingUp := last.dirty < laps[len(laps)-2].dirty*9/10
+	return isCatchingUp && last.dirty > last.read/20
+}
 
 // take fills the mirrors. It copies as much as it can while the pods run, and freezes them only to copy the rest.
 func (c *capture) take(ctx context.Context) error {
 	if err := c.createMirrors(ctx); err != nil {
 		return err
 	}
-	for range maxPassesAhead {
+	for laps := []lap{}; len(laps) == 0 || needsAnotherPass(laps); {
 		began := time.Now()
 		ahead := newPass(ctx, time.Time{})
 		ahead.sends = true
 		if err := c.update(ahead); err != nil {
 			return err
 		}
-		if time.Since(began) < time.Second || ahead.read.Load() < longRead {
-			break
-		}
+		laps = append(laps, lap{time.Since(began), ahead.read.Load(), ahead.dirty.Load()})
 	}
 
 	return c.betweenHooks(ctx, func() error {

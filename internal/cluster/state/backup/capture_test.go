@@ -206,6 +206,26 @@ func testPause(t *testing.T, saveVolumes func(*testing.T, layout.Layout, Pods) (
 	})
 }
 
+func TestPassesAreRepeatedWhileTheyCatchUp(t *testing.T) {
+	// A pod rewrites random chunks of a large file. Each pass sends those of the previous one's time, and so does the pause.
+	const size, sentPerSecond = 1 << 30, 10 << 20
+	for _, c := range []struct {
+		writes    float64 // as a share of what the network sends
+		maxPasses int
+		maxAside  float64 // as a share of the file
+	}{{0.1, 3, 0.01}, {0.6, 6, 0.05}, {0.8, 10, 0.1}, {0.9, 10, 0.15}, {5, 3, 1}} {
+		var laps []lap
+		dirty := 1.0
+		for len(laps) == 0 || needsAnotherPass(laps) {
+			laps = append(laps, lap{time.Duration(dirty * size / sentPerSecond * float64(time.Second)), size, int64(dirty * size)})
+			dirty = 1 - math.Exp(-c.writes*dirty)
+		}
+		if len(laps) > c.maxPasses || dirty > c.maxAside {
+			t.Errorf("%+v: %d passes have left %.2f of the file to put aside", c, len(laps), dirty)
+		}
+	}
+}
+
 func TestPodsOfQuietVolumesAreNotPaused(t *testing.T) {
 	onEachFilesystem(t, func(t *testing.T, l layout.Layout) {
 		write(t, filepath.Join(l.Storage(), "a", "file"), "data")

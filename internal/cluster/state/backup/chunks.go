@@ -228,6 +228,7 @@ func (s *sender) sendDirty(p *pass, pieces []piece, read func(run []piece, size 
 
 	err := p.each(len(runs), func(i int) (err error) {
 		if r := &runs[i]; r.pieces[0].dirty {
+			p.dirty.Add(r.size)
 			r.chunks, err = s.cut(read(r.pieces, r.size), r.size)
 		} else {
 			r.chunks = chunksOf(r.pieces)

@@ -24,6 +24,7 @@ type pass struct {
 
 	differed atomic.Bool  // a file may have changed since the previous pass
 	read     atomic.Int64 // bytes of the files that it has compared or copied
+	dirty    atomic.Int64 // those of the bytes that it has cut into new chunks
 	changed  atomic.Bool  // a file has changed since last
 	linked   sync.Map     // the listed copies of large files with several hard links, by linkKey
 }
