@@ -71,7 +71,11 @@ func TestScheduledBackupsWithoutVolumesAcrossRestores(t *testing.T) {
 	proaOn(t, s.cluster, "down")
 	proaOn(t, s.cluster, "restore", dir)
 	proaOn(t, s.cluster, "up")
-	successor := awaitScheduledBackup(s, original.Last)
+	restored := awaitScheduledBackup(s, original.Last)
+
+	// So does a recovery.
+	proaOn(t, s.cluster, "recover", "--force")
+	successor := awaitScheduledBackup(s, restored.Last)
 
 	// One on an empty host may be a rehearsal.
 	proaOn(t, s.cluster, "down", "--purge")

@@ -159,6 +159,9 @@ func TestOneOfTwoMembersContinuesAlone(t *testing.T) {
 	if got := s.Members(); len(got) != 1 || !has(t, s, "/a") {
 		t.Errorf("members %v", got)
 	}
+	if got := Predecessors(c.Dir); len(got) != 1 || got[0] != 0 {
+		t.Errorf("got the predecessors %v, want the first incarnation", got)
+	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -213,6 +213,7 @@ func (o *offsite) restoreCluster(restore string) (first *host) {
 	o.must(first, "mkdir -p /var/lib/disk") // a backup of m2 restores its --volumes-dir
 	o.must(first, "proa up")
 	o.started(first)
+	o.must(first, "proa backup "+prefixURL+" --take-over")
 
 	for _, h := range o.servers {
 		if h == first {

@@ -174,9 +174,6 @@ func (r record) status(b settings.Backup) *control.Backup {
 	if r.Good.Repository != "" {
 		st.Repository = st.To + "/" + r.Good.Repository
 	}
-	if r.Contest != "" {
-		st.Notes = append(st.Notes, r.Contest.note(st.To))
-	}
 	if r.Good.Whole != "" {
 		st.Notes = append(st.Notes, "each backup is a full copy until the credentials have s3:GetObject: "+r.Good.Whole)
 	}
@@ -227,6 +224,9 @@ func (r record) health(b settings.Backup, started, now time.Time) control.Backup
 	} else if remaining(d.Found, damageAlarm, now) > 0 {
 		h.Alarmf(control.BackupDamaged, "damage was found in %s at %s; the data is uploaded again, but check the storage",
 			strings.Join(d.Files, ", "), d.Found.Local().Format(time.DateTime))
+	}
+	if r.Contest != "" {
+		h.Alarmf(control.BackupProvisional, "%s", r.Contest.alarm(b.To.String()))
 	}
 	if r.Good.Error != "" {
 		h.Alarmf(control.BackupNotPruned, "old data is not deleted: %s", r.Good.Error)

@@ -206,12 +206,12 @@ func (d *depot) latest() int64 {
 	return o.Sequence
 }
 
-func (d *depot) wantLatest(want int64, note string) {
+func (d *depot) wantLatest(want int64, alarm string) {
 	d.Helper()
 	must(d.T, d.schedule.watch(d.Context()))
 	st, _ := d.schedule.Status(d.Context())
-	if notes := strings.Join(st.Notes, "\n"); d.latest() != want || !strings.Contains(notes, note) || (note == "") != (notes == "") {
-		d.Errorf("a restore takes backup %d, and the notes are %q; want %d and %q", d.latest(), notes, want, note)
+	if got := strings.Join(st.Problems, "\n"); d.latest() != want || !strings.Contains(got, alarm) || (alarm == "") != (got == "") {
+		d.Errorf("a restore takes backup %d, and the alarms are %q; want %d and %q", d.latest(), got, want, alarm)
 	}
 }
 
@@ -263,6 +263,11 @@ func keptDamage(moveOn func(*depot), file func(*depot) string, isLost bool) func
 func (d *depot) reincarnate()        { d.schedule.Origin.Incarnation++ }
 func (d *depot) retire()             { d.retirements++ }
 func (d *depot) firstObject() string { return d.glob("proa_*")[0] }
+
+func (d *depot) restoreInPlace() {
+	d.schedule.Predecessors = append(d.schedule.Predecessors, d.schedule.Origin.Incarnation)
+	d.reincarnate()
+}
 
 // otherServer returns a schedule that differs in its node and key.
 func (d *depot) otherServer() Schedule {
@@ -402,9 +407,9 @@ var repositoryStories = map[string]func(*depot){
 		}
 	},
 	"a corrupt object is reported":                     keptDamage(func(*depot) {}, (*depot).firstObject, false),
-	"so is one from before a restore":                  keptDamage((*depot).reincarnate, (*depot).firstObject, false),
-	"a corrupt pack from before a restore is reported": keptDamage((*depot).reincarnate, (*depot).largestPack, false),
-	"so is a lost one":                                 keptDamage((*depot).reincarnate, (*depot).largestPack, true),
+	"so is one from before a restore":                  keptDamage((*depot).restoreInPlace, (*depot).firstObject, false),
+	"a corrupt pack from before a restore is reported": keptDamage((*depot).restoreInPlace, (*depot).largestPack, false),
+	"so is a lost one":                                 keptDamage((*depot).restoreInPlace, (*depot).largestPack, true),
 	"a corrupt pack with retired keys is reported":     keptDamage((*depot).retire, (*depot).largestPack, false),
 	"the samples of a cycle find any corrupt object": func(d *depot) {
 		d.schedule.Settings.Keep.Last = 100
@@ -542,7 +547,7 @@ var repositoryStories = map[string]func(*depot){
 		d.schedule.Settings.Keep.Last = 1
 		d.backUp()
 		d.backUp()
-		d.want("1 3", "")
+		d.want("1 3", "BackupProvisional")
 		if lost := slices.DeleteFunc(files, func(name string) bool { _, err := os.Stat(name); return err == nil }); len(lost) > 0 {
 			d.Errorf("the rehearsal has deleted %v", lost)
 		}
@@ -563,6 +568,42 @@ var repositoryStories = map[string]func(*depot){
 		d.wantLatest(0, "--take-over")
 		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
 		d.wantLatest(2, "")
+	},
+	"a recovery is not ignored once a dismissed rehearsal has been deleted": func(d *depot) {
+		d.backUp()
+		original := d.schedule
+		d.reincarnate()
+		d.backUp()
+		d.backUp()
+		must(d.T, d.store().TakeOver(d.Context(), original.Origin))
+		for _, o := range d.list()[:2] {
+			must(d.T, os.Remove(filepath.Join(d.dir, o.Name())))
+		}
+
+		d.reincarnate()
+		d.backUp()
+		d.wantLatest(0, "its backups are provisional")
+	},
+	"a recovery is not ignored after a repeated takeover": func(d *depot) {
+		d.backUp()
+		for range 2 {
+			must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
+		}
+		d.reincarnate()
+		d.backUp()
+		d.wantLatest(0, "its backups are provisional")
+	},
+	"a takeover with an impossible number stops no backup": func(d *depot) {
+		must(d.T, os.WriteFile(filepath.Join(d.dir, Takeover{d.schedule.Origin, 1 << 60}.name()), nil, 0o600))
+		d.backUp()
+		d.want("1", "")
+	},
+	"a cluster without backups has no provisional ones": func(d *depot) {
+		d.backUp()
+		d.reincarnate()
+		d.schedule.Started = d.now
+		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
+		d.wantLatest(1, "")
 	},
 	"a restore in place takes over, but not in place of a rehearsal": func(d *depot) {
 		d.backUp()

@@ -31,7 +31,8 @@ func (s *Store) Takeovers(ctx context.Context) (all []Takeover, _ error) {
 	for _, name := range names {
 		var t Takeover
 		_, _ = fmt.Sscanf(strings.ReplaceAll(name, "_", " "), "takeover %s %d %d", &t.Cluster, &t.Sequence, &t.Incarnation)
-		if t.name() == name { // a field that cannot be parsed gives another name
+		// A field that cannot be parsed gives another name. The next backups need room above the number.
+		if t.name() == name && t.Sequence < 1<<(sequenceBits-1) {
 			all = append(all, t)
 		}
 	}
@@ -86,6 +87,15 @@ func (s *Store) history(ctx context.Context, cluster string) ([]Object, []Takeov
 	return ofCluster(all, cluster), takeovers, err
 }
 
+// takeoverSequence returns the number from which a cluster's backups follow its last takeover, or 0 if it has had none.
+// Backups with a lower one are dismissed, so no later one may get it, even if users have deleted those.
+func takeoverSequence(takeovers []Takeover, cluster string) int64 {
+	if i := slices.IndexFunc(takeovers, func(t Takeover) bool { return t.Cluster == cluster }); i >= 0 {
+		return takeovers[i].Sequence
+	}
+	return 0
+}
+
 // TakeOver makes a restore take the backups of the origin, whatever other incarnations have written so far.
 func (s *Store) TakeOver(ctx context.Context, origin Origin) error {
 	all, takeovers, err := s.history(ctx, origin.Cluster)
@@ -96,12 +106,7 @@ func (s *Store) TakeOver(ctx context.Context, origin Origin) error {
 		return errors.New(s.place.String() + " has no backup of this cluster")
 	}
 
-	own := Takeover{origin, nextSequence(all, origin.Cluster)}
-	for _, t := range takeovers {
-		if t.Cluster == origin.Cluster {
-			own.Sequence = max(own.Sequence, t.Sequence+1)
-		}
-	}
+	own := Takeover{origin, max(nextSequence(all, origin.Cluster), takeoverSequence(takeovers, origin.Cluster)+1)}
 	_, err = s.put(ctx, own.name(), strings.NewReader("The name of this file tells proa whose backups to restore.\n"))
 	return err
 }
@@ -132,7 +137,7 @@ const ownProvisional, othersProvisional contest = "own", "others"
 
 func (s Schedule) contest(ctx context.Context, store *Store) (contest, error) {
 	all, takeovers, err := store.history(ctx, s.Origin.Cluster)
-	if err != nil || len(all) == 0 {
+	if err != nil || !slices.ContainsFunc(all, func(o Object) bool { return o.Origin == s.Origin }) {
 		return "", err
 	}
 	switch now := standingOf(all, takeovers); {
@@ -144,8 +149,8 @@ func (s Schedule) contest(ctx context.Context, store *Store) (contest, error) {
 	return "", nil
 }
 
-// note returns the text for a status, given --backup-to.
-func (c contest) note(to string) string {
+// alarm returns the message of its alarm, given --backup-to.
+func (c contest) alarm(to string) string {
 	whose := "its backups are provisional"
 	if c == othersProvisional {
 		whose = "another cluster with the same history has written backups there"

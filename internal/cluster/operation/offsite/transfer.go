@@ -34,14 +34,15 @@ func (s *Store) upload(
 	if err != nil {
 		return o, err
 	}
-	before, err := s.List(ctx)
+	before, takeovers, err := s.history(ctx, o.Cluster)
 	if err != nil {
 		return o, err
 	}
 	if len(keys) == 0 && lostEncryption(before, o.Origin) {
 		return o, errLostEncryption
 	}
-	o.Sequence, o.Encrypted = nextSequence(before, o.Cluster), len(keys) > 0
+	o.Sequence = max(nextSequence(before, o.Cluster), takeoverSequence(takeovers, o.Cluster))
+	o.Encrypted = len(keys) > 0
 	if !o.Scheduled {
 		_ = s.abortUnfinished(ctx, o) // it must not prevent a backup; a schedule raises an alarm instead
 	}

@@ -21,7 +21,7 @@ const (
 
 var reasons = []string{
 	control.BackupFailed, control.BackupOverdue, control.BackupIncomplete, control.BackupNotPruned, control.BackupMisconfigured,
-	control.BackupNotUploaded, control.BackupDamaged,
+	control.BackupNotUploaded, control.BackupDamaged, control.BackupProvisional,
 }
 
 var (

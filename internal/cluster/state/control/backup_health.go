@@ -20,6 +20,7 @@ const (
 	BackupNotPruned     = "BackupNotPruned"     // old data cannot be deleted
 	BackupMisconfigured = "BackupMisconfigured" // this server would fail if it took over
 	BackupNotUploaded   = "BackupNotUploaded"   // the schedule has no recipients, so its backups stay on a server
+	BackupProvisional   = "BackupProvisional"   // a restore would ask whose backup to take
 )
 
 // BackupHealth is the state of one schedule of backups, as a server sees it.

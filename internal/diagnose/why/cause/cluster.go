@@ -62,6 +62,7 @@ var backupFaults = map[string]struct{ what, remedy string }{
 	control.BackupNotUploaded:   {"stays on the server", "make a key with `age-keygen`, and run `proa up --backup-recipients PUBLIC-KEY`"},
 	control.BackupNotPruned:     {"takes more and more space", "allow the credentials of s3.yaml to delete objects and to abort uploads"},
 	control.BackupDamaged:       {"has lost data", "check the storage, and that no lifecycle rule deletes or archives its objects"},
+	control.BackupProvisional:   {"is not chosen by a restore", "run `proa backup URL --take-over` on the cluster that is in use"},
 	control.BackupMisconfigured: {"would fail on this server", "copy s3.yaml from another server to this one"},
 }
 
