@@ -22,7 +22,9 @@ func TestUpgradeOfThreeServers(t *testing.T) {
 	s.create()
 	s.verify()
 	m1 := s.servers[0]
-	s.must(m1, "kubectl create deployment kept --image=proa.dev/quickstart --replicas=4")
+	s.must(m1, "kubectl create deployment kept --image=proa.dev/quickstart --replicas=0")
+	s.must(m1, `kubectl patch deployment kept -p '{"spec": {"replicas": 4, "template": {"spec": {"containers": `+
+		`[{"name": "quickstart", "imagePullPolicy": "Never"}]}}}}'`)
 	s.must(m1, "kubectl rollout status deployment kept --timeout=3m")
 	const listContainers = "kubectl get pods -l app=kept -o jsonpath={..containerID}"
 	containers := s.must(m1, listContainers)
