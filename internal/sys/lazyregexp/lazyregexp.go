@@ -71,3 +71,6 @@ func (r *Regexp) ReplaceAllString(s, replacement string) string {
 func (r *Regexp) ExpandString(dst []byte, template, s string, match []int) []byte {
 	return r.compiled().ExpandString(dst, template, s, match)
 }
+
+// String returns the pattern, which messages quote.
+func (r *Regexp) String() string { return r.compiled().String() }
