@@ -112,6 +112,10 @@ func tryKind(t *testing.T, client dynamic.Interface, gv schema.GroupVersion, r m
 	}
 	obj := &unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"generateName": "x-"}}}
 	obj.SetGroupVersionKind(gv.WithKind(r.Kind))
+	if r.Kind == "Binding" { // as upstream, an invalid one gets status 500
+		obj.SetName("x")
+		obj.Object["target"] = map[string]any{"name": "n"}
+	}
 	made, err := c.Create(ctx, obj, metav1.CreateOptions{})
 	if err != nil {
 		if apierrors.ReasonForError(err) == metav1.StatusReasonUnknown || apierrors.IsInternalError(err) {
