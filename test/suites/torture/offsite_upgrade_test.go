@@ -88,7 +88,9 @@ func TestBackupsAcrossReleases(t *testing.T) {
 	}
 	o.until("the earlier backups have expired", func() error {
 		keys := o.backups()
-		isOld := func(key string) bool { return strings.HasSuffix(released.Last, key) || strings.HasSuffix(mixed.Last, key) }
+		isOld := func(key string) bool {
+			return strings.HasSuffix(released.Last, key) || strings.HasSuffix(mixed.Last, key)
+		}
 		return errorUnless(len(keys) <= 2 && !slices.ContainsFunc(keys, isOld), keys)
 	})
 	restores(today, prefixURL)
