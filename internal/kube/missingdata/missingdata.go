@@ -1,8 +1,8 @@
 // Package missingdata defines how a claim waits for its data, so that its pods do not start on an empty directory.
 //
 // A restore holds each claim whose data it cannot provide, and a node each claim whose local-path directory is gone.
-// The binder keeps a held claim Pending. The volume's node releases it once it has the data, or the user asks for an
-// empty volume.
+// The binder holds the claims of a deleted node's local and hostPath volumes, and keeps a held claim Pending. The
+// volume's node releases it once it has the data, or the user asks for an empty volume.
 package missingdata
 
 import (

@@ -47,10 +47,6 @@ func (c Config) removeAgent(ctx context.Context, r control.NodeRemoval) (mayRun 
 	}
 	ctx = context.WithoutCancel(ctx)
 
-	if err := c.holdClaims(ctx, node.Name); err != nil {
-		return nil, err
-	}
-
 	// The Node goes before the other pods, which would be replaced there.
 	if err := apierr.IgnoreStale(c.API.CoreV1().Nodes().Delete(ctx, node.Name, metav1.DeleteOptions{})); err != nil {
 		return nil, err

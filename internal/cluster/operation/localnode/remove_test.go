@@ -20,8 +20,6 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/kube/fake"
-	"github.com/proa-project/proa/internal/kube/localpath"
-	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
@@ -169,29 +167,4 @@ func TestALongGracePeriodDelaysARevocationOnlyOnce(t *testing.T) {
 			t.Errorf("while the pod terminates: got %v, want %v", got, want)
 		}
 	})
-}
-
-func TestRemovingANodeHoldsTheClaimsOfItsOwnPaths(t *testing.T) {
-	var objects []runtime.Object
-	for _, name := range []string{"lost", "other"} {
-		node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1.LabelHostname: name}}}
-		volume := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		volume.Spec.HostPath = &v1.HostPathVolumeSource{Path: "/srv/db", Type: new(v1.HostPathDirectoryOrCreate)}
-		volume.Spec.NodeAffinity = localpath.Affinity(node)
-		volume.Spec.ClaimRef = &v1.ObjectReference{Namespace: "shop", Name: name}
-		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
-		claim.Spec.VolumeName = name
-		objects = append(objects, node, volume, claim)
-	}
-	c := Config{API: fake.NewClientset(objects...)}
-	if err := c.holdClaims(t.Context(), "lost"); err != nil {
-		t.Fatal(err)
-	}
-
-	for name, want := range map[string]bool{"lost": true, "other": false} {
-		claim, err := c.API.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), name, metav1.GetOptions{})
-		if err != nil || (missingdata.Reason(claim) != "") != want {
-			t.Errorf("the claim on node %s has %v, want held: %t: %v", name, claim.Annotations, want, err)
-		}
-	}
 }

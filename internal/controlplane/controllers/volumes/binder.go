@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -48,6 +49,7 @@ type binder struct {
 	claims      corelisters.PersistentVolumeClaimLister
 	volumes     corelisters.PersistentVolumeLister
 	classes     storagelisters.StorageClassLister
+	nodes       corelisters.NodeLister
 	pods        cache.Indexer
 	index       binderIndexes
 	recorder    record.EventRecorder
@@ -61,6 +63,7 @@ type binder struct {
 	latestVolumes reconcile.LastWritten[*v1.PersistentVolume]
 
 	operations map[string]operation // by queue key
+	stranded   sync.Map             // the deleted *v1.Node, by the key of each claim that is to be held; see nodeChanged
 }
 
 // NewBinder returns a controller that watches claims, volumes, storage classes and the pods that wait for claims. It runs a
@@ -72,6 +75,7 @@ func NewBinder(
 	c := &binder{
 		client: client, recorder: recorder, claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(),
 		classes: informer.StorageClasses(factory).Lister(), pods: informer.Pods(factory).Informer().GetIndexer(), operations: map[string]operation{},
+		nodes: informer.Nodes(factory).Lister(),
 	}
 	if rancher {
 		c.deployments = informer.Deployments(factory).Lister()
@@ -101,6 +105,7 @@ func NewBinder(
 		loop.Watch(informer.StorageClasses(factory).Informer(), c.classChanged),
 		loop.WatchChanges(informer.StorageClasses(factory).Informer(), provisionerChanged),
 		loop.WatchChanges(informer.Pods(factory).Informer(), c.podChanged),
+		loop.WatchChanges(informer.Nodes(factory).Informer(), c.nodeChanged),
 		loop.WatchChanges(informer.PersistentVolumeClaims(factory).Informer(), c.forgetDeleted),
 		loop.WatchChanges(informer.PersistentVolumes(factory).Informer(), c.forgetDeleted),
 	)
@@ -181,6 +186,7 @@ func (c *binder) reconcileClaim(ctx context.Context, key string) (pending bool, 
 	claim, err := c.claims.PersistentVolumeClaims(namespace).Get(name)
 	if apierrors.IsNotFound(err) {
 		delete(c.operations, key)
+		c.stranded.Delete(key)
 		return false, nil
 	}
 	if err != nil {
@@ -191,6 +197,8 @@ func (c *binder) reconcileClaim(ctx context.Context, key string) (pending bool, 
 	if err != nil {
 		return false, err
 	}
+	deleted, _ := c.stranded.Load(key)
+	view.deletedNode, _ = deleted.(*v1.Node)
 	o, err := planClaim(view)
 	if err != nil {
 		return false, err
@@ -199,7 +207,9 @@ func (c *binder) reconcileClaim(ctx context.Context, key string) (pending bool, 
 	if o.volume != nil {
 		volume = find(view.volumes, o.volume.Name)
 	}
-	err = c.write(ctx, volume, claim, o)
+	if err = c.write(ctx, volume, claim, o); err == nil {
+		c.stranded.CompareAndDelete(key, deleted)
+	}
 	c.measureClaim(claim, o, err)
 	return o.claim != nil && o.claim.Status.Phase == v1.ClaimPending, err
 }

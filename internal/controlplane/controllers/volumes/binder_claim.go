@@ -32,6 +32,8 @@ type claimView struct {
 	waiting []string
 	// rancher is true if the built-in provisioner replaces Rancher's.
 	rancher bool
+	// deletedNode is set if the only node with the claim's volume has just been deleted.
+	deletedNode *v1.Node
 }
 
 // planClaim computes the desired state of a claim and its volume.
@@ -62,6 +64,10 @@ func planBound(view claimView) (binderOutcome, error) {
 		o.addEvent(v1.EventTypeWarning, "DataMissing", fmt.Sprintf("The claim stays unbound, because %s. To start it empty, run: %s",
 			missingdata.Reason(claim), missingdata.Remedy(claim.Namespace, claim.Name)))
 		return o, nil
+	case view.deletedNode != nil:
+		held := withoutVolume(claim, v1.ClaimPending)
+		missingdata.Hold(held, "its data was on node "+view.deletedNode.Name+", which was removed")
+		return binderOutcome{claim: held}, nil
 	}
 	return bind(volume, claim)
 }
