@@ -93,8 +93,10 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if filearg.IsStream(path) {
 		out, path = progress, "The backup"
 	}
-	_, err = fmt.Fprintf(out, "%s is written and checked (%s)\n", path, bytesText(size))
-	return err
+	if _, err := fmt.Fprintf(out, "%s is written and checked (%s)\n", path, bytesText(size)); err != nil || opts.AllowPartial {
+		return err
+	}
+	return volumes.CheckSupported(claims)
 }
 
 // writeBackupTo writes a backup to a stream or a file, and returns its size.

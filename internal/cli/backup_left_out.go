@@ -29,6 +29,9 @@ func reportOmissions(out io.Writer, l layout.Layout, left volumes.LeftOut) {
 	if len(names) > 0 {
 		fmt.Fprintf(out, "not in the backup: %s, in %s\n", printable.Line(strings.Join(names, ", ")), printable.Line(l.Data))
 	}
+	if len(left.Outside) > 0 {
+		fmt.Fprintf(out, "not in the backup: %s, which the settings refer to\n", printable.Line(strings.Join(left.Outside, ", ")))
+	}
 	if len(left.Images) > 0 {
 		const maxNamed = 20
 		fmt.Fprintf(out, "not in the backup: the imported images %s; to include them, put their archives in %s\n",

@@ -95,6 +95,19 @@ func loadRegistries(paths []string) (Registries, error) {
 	return Registries{}, nil
 }
 
+// RegistriesFiles returns the paths that a registries.yaml refers to, or none if it is invalid.
+func RegistriesFiles(path string) []string {
+	r, err := loadRegistries([]string{path})
+	if err != nil {
+		return nil
+	}
+	paths := r.HostsDirs
+	for _, reg := range r.Registries {
+		paths = append(paths, reg.CAFile, reg.CertFile, reg.KeyFile)
+	}
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
+}
+
 // CheckRegistries returns an error if data is not a valid registries.yaml.
 func CheckRegistries(data []byte) error {
 	_, err := parseRegistries(data, "")

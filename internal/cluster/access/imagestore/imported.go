@@ -23,6 +23,9 @@ func Imported(ctx context.Context, l layout.Layout, transports []http.RoundTripp
 	return importedTags(slices.Concat(stores...), images.InArchiveFiles(l.Images()))
 }
 
+// SettingsFiles returns the paths that the settings of the registries refer to.
+func SettingsFiles(l layout.Layout) []string { return images.RegistriesFiles(l.Registries()) }
+
 // importedTags returns the sorted tags of the imported images, apart from proa's own and those with a saved ID.
 func importedTags(all []images.Image, saved []string) (tags []string) {
 	for _, image := range all {

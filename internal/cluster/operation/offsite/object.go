@@ -36,7 +36,7 @@ type Contents string
 const (
 	StateOnly   Contents = "state"
 	SomeVolumes Contents = "partial" // volumes were missing or inconsistent, or --allow-partial has allowed that
-	AllVolumes  Contents = "volumes"
+	AllVolumes  Contents = "volumes" // all that a backup can have
 )
 
 // allContents is ordered from the least to the most.

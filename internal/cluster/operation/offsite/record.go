@@ -167,8 +167,8 @@ func (r record) status(b settings.Backup) *control.Backup {
 	st := &control.Backup{To: b.To.String(), Uploader: r.Running.Node, Claims: r.Claims}
 	if o, ok := parseName(r.Good.Name); ok {
 		st.Last, st.Time, st.Size = st.To+"/"+r.Good.Name, r.Good.Time, r.Good.Size
-		st.Volumes, st.Encrypted = o.Contents == AllVolumes, o.Encrypted
-		st.Partial = o.Contents == SomeVolumes
+		st.Partial = o.Contents == SomeVolumes || summarize(r.Claims) != ""
+		st.Volumes, st.Encrypted = o.Contents == AllVolumes && !st.Partial, o.Encrypted
 		st.Uploaded = r.Good.Uploaded
 	}
 	if r.Good.Repository != "" {

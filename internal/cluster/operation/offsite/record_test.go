@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/config/settings"
 )
 
@@ -76,5 +77,13 @@ func TestAlarms(t *testing.T) {
 func TestStatusHasTheLastGoodBackupAfterAFailure(t *testing.T) {
 	if st := recordAt(2).status(daily); !st.Time.Equal(noon) || !st.Volumes {
 		t.Errorf("got %+v, want the backup with volumes of %v", st, noon)
+	}
+}
+
+func TestABackupWithoutAnUnsupportedVolumeIsNotReportedAsComplete(t *testing.T) {
+	r := recordAt(0)
+	r.Claims = r.Copies.describe([]backup.Claim{{Volume: "disk", State: backup.Missing, Unsupported: true}})
+	if st := r.status(daily); st.Volumes || !st.Partial {
+		t.Errorf("got %+v, want a backup with some volumes", st)
 	}
 }

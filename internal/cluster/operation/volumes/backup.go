@@ -21,6 +21,7 @@ import (
 
 // Backup writes a backup with the volumes of all nodes, or on an agent with its own, and returns the backup's record
 // of each volume. If a volume is missing or inconsistent, Backup returns an IncompleteError, unless allowPartial is set.
+// An unsupported volume does not stop it: see CheckSupported.
 func Backup(ctx context.Context, w io.Writer, c *connect.Cluster, l layout.Layout, allowPartial bool) ([]backup.Claim, error) {
 	b := clusterBackup{Cluster: c, layout: l, allowPartial: allowPartial}
 	if c.API == nil {
@@ -196,7 +197,7 @@ func pointers[T any](items []T) []*T {
 func (b clusterBackup) check(claims []backup.Claim) ([]backup.Claim, error) {
 	var incomplete IncompleteError
 	for _, c := range claims {
-		if c.Failed() {
+		if c.Failed() && !c.Unsupported {
 			incomplete.Claims = append(incomplete.Claims, c)
 		}
 	}
@@ -204,6 +205,15 @@ func (b clusterBackup) check(claims []backup.Claim) ([]backup.Claim, error) {
 		return nil, incomplete
 	}
 	return claims, nil
+}
+
+// CheckSupported returns an error if a backup that has been written lacks a volume that proa cannot save, and that the
+// user has not excluded.
+func CheckSupported(claims []backup.Claim) error {
+	if !slices.ContainsFunc(claims, func(c backup.Claim) bool { return c.Unsupported }) {
+		return nil
+	}
+	return errors.New("the backup lacks the local or hostPath volumes named above: save them with another tool, and exclude them")
 }
 
 // IncompleteError means that a backup would lack a consistent copy of some volumes.

@@ -56,6 +56,7 @@ func (s situation) claims(sent []backup.Claim) (claims []backup.Claim) {
 		if !found || v.Place != userdata.InStorage {
 			c = backup.Claim{Volume: v.Name, Node: v.Node}
 			c.State, c.Reason = s.whyAbsent(v)
+			c.Unsupported = c.State == backup.Missing && v.Place != userdata.InStorage
 		}
 		c.Namespace, c.Name, _ = strings.Cut(v.Claim, "/")
 

@@ -50,8 +50,14 @@ func TestEveryClaimGetsARecord(t *testing.T) {
 		if len(got) != 1 || got[0].State != c.state || !strings.Contains(got[0].String(), c.text) {
 			t.Fatalf("%s: got %+v, want one %s record with %q", c.name, got, c.state, c.text)
 		}
-		if _, err := (clusterBackup{}).check(got); (err != nil) != (c.state == backup.Missing) {
+
+		// A volume that no backup can have fails the command, but the others are saved, and not as a partial backup.
+		isUnsupported := c.name == "local"
+		if _, err := (clusterBackup{}).check(got); (err != nil) != (c.state == backup.Missing && !isUnsupported) {
 			t.Errorf("%s: a backup with a %s volume returned %v", c.name, c.state, err)
+		}
+		if err := CheckSupported(got); (err != nil) != isUnsupported {
+			t.Errorf("%s: after a backup with a %s volume, the command returns %v", c.name, c.state, err)
 		}
 	}
 }

@@ -16,6 +16,8 @@ import (
 // LeftOut is what a server's backups lack, and a restore on a new host therefore does.
 type LeftOut struct {
 	Files []backup.Omission
+	// Outside are the files of the settings that are not in the data directory.
+	Outside []string
 	// Images are the tags of the nodes' imported images, which may be in no registry.
 	Images []string
 	// Registry is set if the server's built-in registry has images.
@@ -33,7 +35,8 @@ func FindLeftOut(ctx context.Context, c *connect.Cluster, l layout.Layout, regis
 	for _, node := range nodes {
 		stores = append(stores, c.Proxy(node, control.ImageStorePath))
 	}
-	return LeftOut{Files: files, Images: imagestore.Imported(ctx, l, stores), Registry: registryHasImages}, err
+	outside := backup.Outside(l, imagestore.SettingsFiles(l))
+	return LeftOut{Files: files, Outside: outside, Images: imagestore.Imported(ctx, l, stores), Registry: registryHasImages}, err
 }
 
 // Summary names what the user has provided, or returns "".
@@ -44,6 +47,7 @@ func (o LeftOut) Summary() string {
 			names = append(names, file.Name)
 		}
 	}
+	names = append(names, o.Outside...)
 	if len(o.Images) > 0 {
 		names = append(names, fmt.Sprintf("imported images (%d)", len(o.Images)))
 	}

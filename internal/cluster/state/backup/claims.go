@@ -37,6 +37,8 @@ type Claim struct {
 	Node      string     `json:"node,omitempty"`
 	State     ClaimState `json:"state"`
 	Reason    string     `json:"reason,omitempty"` // why the state is not Consistent
+	// Unsupported is set for a Missing volume that no backup can have. It makes no backup worse than another.
+	Unsupported bool `json:"unsupported,omitempty"`
 	// Paused is how long the volume's pods were frozen.
 	Paused time.Duration `json:"paused,omitempty"`
 }

@@ -165,10 +165,13 @@ func removeUnwanted(l layout.Layout, staging string) error {
 }
 
 // wanted reports whether a settings-only restore should write path. cluster.json and the keys are always restored. The
-// user's configuration files are restored only if they are missing or empty.
+// user's configuration files are restored only if they are missing or empty, also those in a Supplemented directory.
 func wanted(path string) bool {
 	entry, _ := layout.Lookup(filepath.Base(path))
-	return entry.Has(layout.Identity) || (entry.Has(layout.Saved) || filepath.Base(path) == archivesName) && isLost(path)
+	if entry.Has(layout.Identity) || entry.Has(layout.Supplemented) && isDir(path) {
+		return true
+	}
+	return (entry.Has(layout.Saved) || filepath.Base(path) == archivesName) && isLost(path)
 }
 
 // isLost reports whether the file at path is missing or empty.

@@ -101,3 +101,26 @@ func TestARestoreAddsTheFilesOfSettingsButKeepsRenewedOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreOfTheSettingsAddsALostCertificateWithItsMode(t *testing.T) {
+	hosttest.NeedRoot(t)
+	l := testLayout(t)
+	fill(t, l)
+	lost, renewed := filepath.Join(l.Data, "certs/lost"), filepath.Join(l.Data, "certs/renewed")
+	write(t, lost, "saved")
+	write(t, renewed, "saved")
+	check(t, os.Chmod(lost, 0o440))
+	var file bytes.Buffer
+	check(t, Write(t.Context(), &file, source(l)))
+
+	write(t, renewed, "renewed")
+	check(t, os.Remove(lost))
+	_, err := restoreFrom(l, &file, Selection{SettingsOnly: true}, nil)
+	check(t, err)
+	if info, err := os.Stat(lost); err != nil || info.Mode() != 0o440 {
+		t.Errorf("the lost file is %v: %v", info, err)
+	}
+	if got, err := os.ReadFile(renewed); string(got) != "renewed" {
+		t.Errorf("the renewed file has %q: %v", got, err)
+	}
+}
