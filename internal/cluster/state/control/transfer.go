@@ -43,6 +43,7 @@ type Transfers interface {
 	Send(context.Context, TransferRequest, io.Writer) error
 	Receive(context.Context, TransferRequest, io.Reader) (TransferState, error)
 	Describe(context.Context, TransferRequest) (TransferState, error)
+	Vacate(context.Context, TransferRequest) (TransferState, error)
 	Install(context.Context, TransferRequest) (TransferState, error)
 	Discard(context.Context, TransferRequest) (TransferState, error)
 }
@@ -53,6 +54,7 @@ type TransferOp string
 // The operations of Client.Transfer.
 const (
 	DescribeVolume TransferOp = "describe"
+	VacateVolume   TransferOp = "vacate"
 	InstallVolume  TransferOp = "install"
 	DiscardVolume  TransferOp = "discard"
 )
@@ -80,7 +82,8 @@ func HandleTransfers(mux *http.ServeMux, transfers Transfers) {
 	}
 
 	for op, call := range map[TransferOp]func(context.Context, TransferRequest) (TransferState, error){
-		DescribeVolume: transfers.Describe, InstallVolume: transfers.Install, DiscardVolume: transfers.Discard,
+		DescribeVolume: transfers.Describe, VacateVolume: transfers.Vacate,
+		InstallVolume: transfers.Install, DiscardVolume: transfers.Discard,
 	} {
 		handle(op, func(w http.ResponseWriter, r *http.Request, request TransferRequest) {
 			writeJSON(w, withError(call(r.Context(), request)))

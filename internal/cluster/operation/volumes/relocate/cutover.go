@@ -146,11 +146,25 @@ func (c *cutover) completeCopies() error {
 	return c.complete(c.holder)
 }
 
+// install first vacates all directories that it replaces. After a failure between two claims, a pod that has both then
+// lacks one, and does not start on the data of two different times.
 func (c *cutover) install() error {
+	if len(c.copies) > 1 {
+		if err := c.onTargets(control.VacateVolume); err != nil {
+			return err
+		}
+	}
+	return c.onTargets(control.InstallVolume)
+}
+
+func (c *cutover) onTargets(op control.TransferOp) error {
 	for _, cp := range c.copies {
+		if op == control.VacateVolume && !cp.target.opened.Exists {
+			continue
+		}
 		request := cp.target.request
 		request.Holder = c.holder
-		state, err := cp.target.client.Transfer(c.ctx, control.InstallVolume, request)
+		state, err := cp.target.client.Transfer(c.ctx, op, request)
 		if err != nil {
 			return onNode(cp.to.Name, err)
 		}

@@ -11,5 +11,6 @@
 //	commit    the new one       the pods start on the new copy; the source keeps a spare copy until then
 //	discard   the new one
 //
-// If a restore stays on the claim's node, install is the step that replaces the copy.
+// If a restore stays on the claim's node, install is the step that replaces the copy. If it dies there, the claims
+// whose old copy is set aside wait for their data until the command is repeated.
 package relocate

@@ -213,15 +213,28 @@ func (n *Node) Receive(_ context.Context, r control.TransferRequest, delta io.Re
 	return state, err
 }
 
-// Install makes the session's copy the volume's directory, and sets aside what was there. The volume must be unused,
-// and fenced by r.Holder.
+// Vacate sets aside the volume's directory, so that no pod starts until Install. The volume must be unused, and fenced by
+// r.Holder.
+func (n *Node) Vacate(ctx context.Context, r control.TransferRequest) (state control.TransferState, _ error) {
+	err := n.during(r, true, func(c *Config, _ *session) (err error) {
+		state.SetAside, err = c.vacate(ctx, r)
+		return err
+	})
+	return state, err
+}
+
+func (c *Config) vacate(ctx context.Context, r control.TransferRequest) (aside string, _ error) {
+	if err := c.checkFenced(ctx, r); err != nil {
+		return "", err
+	}
+	return c.setAside(r.Volume)
+}
+
+// Install does what Vacate does, and then makes the session's copy the volume's directory.
 func (n *Node) Install(ctx context.Context, r control.TransferRequest) (state control.TransferState, _ error) {
 	err := n.during(r, true, func(c *Config, s *session) (err error) {
 		s.unusable = true
-		if err := c.checkFenced(ctx, r); err != nil {
-			return err
-		}
-		if state.SetAside, err = c.setAside(r.Volume); err != nil {
+		if state.SetAside, err = c.vacate(ctx, r); err != nil {
 			return err
 		}
 		return rename(c.stagedPath(r.Volume), c.path(r.Volume))

@@ -103,6 +103,25 @@ func TestOnlyTheHolderOfAnUnusedVolumeReplacesIt(t *testing.T) {
 	}
 }
 
+func TestAVacatedVolumeHasNoDirectoryUntilItsCopyIsInstalled(t *testing.T) {
+	n, dir := situation{owner: "here", fence: "other/0"}.start(t, "")
+	request, end := receiveNew(t, n, true)
+	if _, err := n.Vacate(t.Context(), request); err == nil || !exists(dir+"/old") {
+		t.Errorf("the volume of another holder was vacated: %v", err)
+	}
+	end()
+
+	n, dir = situation{owner: "here", fence: "me/0"}.start(t, "")
+	request, end = receiveNew(t, n, true)
+	defer end()
+	if state, err := n.Vacate(t.Context(), request); err != nil || exists(dir) || !exists(state.SetAside+"/old") {
+		t.Fatalf("got %+v, %v", state, err)
+	}
+	if _, err := n.Install(t.Context(), request); err != nil || !exists(dir+"/new") {
+		t.Errorf("the copy is not installed: %v", err)
+	}
+}
+
 func TestOnlyASpareCopyIsDiscarded(t *testing.T) {
 	for name, s := range map[string]situation{
 		"allowed":              {owner: "there", spare: "here"},
