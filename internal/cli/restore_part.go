@@ -153,6 +153,7 @@ func (h owner) restorePart(ctx context.Context, opts command.RestoreOptions, nam
 	aside := objectsAside{layout: h.layout}
 	c.ToNode = opts.ToNode
 	c.Overwrite = opts.Overwrite
+	c.AllowPartial = opts.AllowPartial
 	c.SetAside = aside.add
 	c.IsLatest = opts.Before.IsZero() && hasBackups(h.layout, name, "") && !offsite.IsFile(name)
 

@@ -132,6 +132,15 @@ func TestMoveAndRestoreOfClaimsInARunningCluster(t *testing.T) {
 		t.Errorf("%v is set aside, want the replaced row", aside)
 	}
 
+	// No pod of a later release starts on the restored data.
+	s.kubectl("-n", "shop", "set", "image", "statefulset/db", "c=docker.io/library/busybox:1.28")
+	s.kubectl("-n", "shop", "rollout", "status", "statefulset/db", "--timeout=2m")
+	s.fails("scale its workload to 0", "restore", file, "--namespace", "shop", "--overwrite")
+	s.kubectl("-n", "shop", "scale", "statefulset/db", "--replicas=0")
+	s.kubectl("-n", "shop", "wait", "--for=delete", "pod/db-0", "--timeout=2m")
+	s.proa("restore", file, "--namespace", "shop", "--overwrite")
+	s.wantRow("shop", "monday", "second")
+
 	s.kubectl("delete", "namespace", "shop")
 	s.proa("restore", file, "--namespace", "shop")
 	s.wantRow("shop", "monday", "second")

@@ -15,12 +15,14 @@ import (
 	"github.com/proa-project/proa/internal/cluster/operation/volumes/relocate"
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/userdata"
+	"github.com/proa-project/proa/internal/kube/missingdata"
 )
 
 // pendingClaim is a claim that waits for the backup's data.
 type pendingClaim struct {
 	*relocate.Claim
-	size int64
+	hasData bool // which the restore is to replace
+	size    int64
 }
 
 // prepareClaim decides how a claim gets its data. It sets the outcome of one that package relocate creates.
@@ -53,7 +55,33 @@ func (r *restore) prepareClaim(it item, volumes map[string]userdata.Volume, info
 	case err != nil:
 		return err
 	default:
-		r.pending[idOf(volume, info)] = &pendingClaim{Claim: claim}
+		r.pending[idOf(volume, info)] = &pendingClaim{Claim: claim, hasData: claim.HasData()}
+	}
+	return nil
+}
+
+// checkRestarts rejects a restore that would undo an upgrade while its pods run. Their controllers would start the later
+// release on the restored data, which that may convert, before they act on the restored workloads.
+func (r *restore) checkRestarts(savedImages map[string]bool) error {
+	if r.Claim != "" || !r.Overwrite {
+		return nil
+	}
+	for _, claim := range r.pending {
+		if err := checkImages(r.data.PodsToRestart(claim.Claim), savedImages); err != nil {
+			return fmt.Errorf("claim %s: %w", claim.Key(), err)
+		}
+	}
+	return nil
+}
+
+func checkImages(pods []*v1.Pod, saved map[string]bool) error {
+	for _, pod := range pods {
+		for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+			if !saved[container.Image] {
+				return fmt.Errorf("pod %s would start on the backup's data with the image %q, which the backup does not use: "+
+					"scale its workload to 0, and repeat the command", pod.Name, container.Image)
+			}
+		}
 	}
 	return nil
 }
@@ -69,6 +97,9 @@ func (r *restore) prepareForeign(it item, saved *v1.PersistentVolumeClaim, volum
 		r.result.Lacking = append(r.result.Lacking, fmt.Sprintf("%s/%s waits for a volume named %s: the original's is not in the backup",
 			r.AsNamespace, saved.Name, name))
 	case isBound:
+		if reason := missingdata.Reason(saved); reason != "" { // its node releases it if the volume has data by now
+			_ = unstructured.SetNestedField(it.object.Object, reason, "metadata", "annotations", missingdata.Annotation) // those are a map
+		}
 		r.foreign = append(r.foreign, volume)
 	}
 }
@@ -103,6 +134,8 @@ func (r *restore) prepareFromVolumes(info backup.Info) error {
 
 // checkData notes what the backup has of each claim. Only its end has that record.
 func (r *restore) checkData(info backup.Info, summaries map[backup.VolumeID]backup.Summary) error {
+	var unchanged []string
+	var isAnyRestored bool
 	for id, claim := range r.pending {
 		summary, isPresent := summaries[id]
 		record := recordOf(id.Volume, isPresent, info)
@@ -112,14 +145,22 @@ func (r *restore) checkData(info backup.Info, summaries map[backup.VolumeID]back
 			fallthrough
 		case record.Saved():
 			claim.size = summary.Size
+			isAnyRestored = true
 		case r.Claim != "":
 			return AbsentError(fmt.Sprintf("the backup lacks the data of claim %s/%s (%s: %s)", r.Namespace, r.Claim, record.State, record.Reason))
 		default:
 			claim.Missing = fmt.Sprintf("its data was not in the backup (%s: %s)", record.State, record.Reason)
 			r.result.Lacking = append(r.result.Lacking, claim.Key()+": "+claim.Missing)
+			if claim.hasData && record.State != backup.Excluded {
+				unchanged = append(unchanged, claim.Key())
+			}
 		}
 	}
 	slices.Sort(r.result.Lacking)
+	if len(unchanged) > 0 && isAnyRestored && !r.AllowPartial {
+		return fmt.Errorf("the backup lacks the data of %s, so pods would start on data of two different times: "+
+			"choose another backup, or add --allow-partial", slices.Min(unchanged))
+	}
 	return nil
 }
 

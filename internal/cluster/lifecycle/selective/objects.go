@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/util/retry"
 
@@ -34,7 +35,9 @@ type writer struct {
 }
 
 func newWriter(c Config, namespace string) (*writer, error) {
-	client, err := dynamic.NewForConfig(c.REST)
+	config := rest.CopyConfig(c.REST)
+	config.WarningHandler = rest.NoWarnings{} // they are for the authors of the objects
+	client, err := dynamic.NewForConfig(config)
 	w := &writer{client: client, namespace: namespace}
 	w.mapper = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(c.Cluster.API.Discovery()))
 	if c.Overwrite {
@@ -94,6 +97,17 @@ func (w *writer) write(ctx context.Context, object *unstructured.Unstructured) (
 		return err
 	})
 	return result, err
+}
+
+// isLeftToController reports whether a Job or a ReplicaSet has a controller that has outlived the backup. If it is gone,
+// that has deleted it because its work was done.
+func (w *writer) isLeftToController(ctx context.Context, saved *unstructured.Unstructured) (bool, error) {
+	ref := metav1.GetControllerOf(saved)
+	if kind := kindOf(saved); ref == nil || kind != "Job.batch" && kind != "ReplicaSet.apps" {
+		return false, nil
+	}
+	owners, err := w.ownersOf(ctx, saved)
+	return slices.ContainsFunc(owners, func(live metav1.OwnerReference) bool { return live.UID == ref.UID }), err
 }
 
 // withFreePorts writes an object. A Service gets its node ports again, unless one is taken.

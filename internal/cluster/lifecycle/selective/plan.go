@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apiserver/pkg/authentication/serviceaccount"
 	"k8s.io/client-go/kubernetes/scheme"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/proa-project/proa/internal/kube/missingdata"
@@ -69,6 +70,7 @@ var podSpecs = map[string][]string{
 func makePlan(objects []*unstructured.Unstructured, namespace string) (p plan) {
 	owners := map[types.UID]bool{}
 	selectors := map[string]bool{}
+	paused := map[types.UID]bool{}
 	for _, o := range objects {
 		for _, owner := range o.GetOwnerReferences() {
 			owners[owner.UID] = true
@@ -76,10 +78,14 @@ func makePlan(objects []*unstructured.Unstructured, namespace string) (p plan) {
 		if kindOf(o) == "Service" {
 			selectors[o.GetName()] = len(mapAt(o.Object, "spec", "selector")) > 0
 		}
+		if kindOf(o) == "Deployment.apps" && mapAt(o.Object, "spec")["paused"] == true {
+			paused[o.GetUID()] = true
+		}
 	}
 
 	for _, saved := range objects {
-		if isDerived(saved) || isFinished(saved) || kindOf(saved) == "Endpoints" && selectors[saved.GetName()] {
+		isSelected := kindOf(saved) == "Endpoints" && selectors[saved.GetName()]
+		if isSelected || isDerived(saved, paused) || isFinished(saved) || isJoinToken(saved) {
 			continue
 		}
 		object := stripped(saved)
@@ -109,8 +115,18 @@ func phaseOf(o *unstructured.Unstructured, isOwner bool) phase {
 	return configuration
 }
 
-// isDerived reports whether an object is about the running cluster, or a controller makes it again.
-func isDerived(o *unstructured.Unstructured) bool {
+// ofAPIServer has the objects that tell all namespaces where the API server is, and whom it trusts.
+var ofAPIServer = []string{
+	"default/Service kubernetes", "default/Endpoints kubernetes", "default/EndpointSlice.discovery.k8s.io kubernetes",
+	"kube-system/ConfigMap extension-apiserver-authentication",
+}
+
+// isDerived reports whether an object is about the running cluster, or a controller makes it again. The Deployments that
+// are paused make no ReplicaSet.
+func isDerived(o *unstructured.Unstructured, paused map[types.UID]bool) bool {
+	if slices.Contains(ofAPIServer, o.GetNamespace()+"/"+titleOf(o)) {
+		return true
+	}
 	controller := cmp.Or(metav1.GetControllerOf(o), new(metav1.OwnerReference))
 	switch kindOf(o) {
 	case "Event", "Event.events.k8s.io", "Lease.coordination.k8s.io", "LeaseCandidate.coordination.k8s.io",
@@ -119,7 +135,7 @@ func isDerived(o *unstructured.Unstructured) bool {
 	case "Pod":
 		return controller.Kind != "" || o.GetAnnotations()[v1.MirrorPodAnnotationKey] != ""
 	case "ReplicaSet.apps":
-		return controller.Kind == "Deployment"
+		return controller.Kind == "Deployment" && !paused[controller.UID]
 	case "ControllerRevision.apps":
 		return controller.Kind == "StatefulSet" || controller.Kind == "DaemonSet"
 	case "EndpointSlice.discovery.k8s.io":
@@ -128,6 +144,14 @@ func isDerived(o *unstructured.Unstructured) bool {
 		return o.GetName() == "kube-root-ca.crt"
 	}
 	return controller.APIVersion == "v1" && controller.Kind == "Pod" // such as an ephemeral claim
+}
+
+// isJoinToken reports whether an object is a bootstrap token, or belongs to one. Deleting a token is what revokes it.
+func isJoinToken(o *unstructured.Unstructured) bool {
+	return kindOf(o) == "Secret" && o.Object["type"] == string(v1.SecretTypeBootstrapToken) ||
+		slices.ContainsFunc(o.GetOwnerReferences(), func(owner metav1.OwnerReference) bool {
+			return owner.Kind == "Secret" && strings.HasPrefix(owner.Name, bootstrapapi.BootstrapTokenSecretPrefix)
+		})
 }
 
 // isFinished reports whether an object was being deleted, or would repeat its work.
@@ -181,7 +205,15 @@ func stripped(saved *unstructured.Unstructured) *unstructured.Unstructured {
 }
 
 // routeGroups are the API groups whose objects claim host names or ports.
-var routeGroups = []string{"gateway.networking.k8s.io", "traefik.io", "traefik.containo.us"}
+var routeGroups = []string{
+	"gateway.networking.k8s.io", "gateway.networking.x-k8s.io", "traefik.io", "traefik.containo.us", "projectcontour.io", "k8s.nginx.org",
+}
+
+// installers are the kinds that manage objects in a namespace that they name. Deleting one deletes those.
+var installers = []string{
+	"Application.argoproj.io", "ApplicationSet.argoproj.io", "HelmChart.helm.cattle.io", "HelmRelease.helm.toolkit.fluxcd.io",
+	"Kustomization.kustomize.toolkit.fluxcd.io",
+}
 
 // separate moves an object to the namespace of a copy, and removes what it would take from the original. It returns why
 // the copy cannot have the object, or "".
@@ -194,6 +226,8 @@ func separate(o *unstructured.Unstructured, namespace string) (reason string) {
 		return "it would take the original's hosts"
 	case kind == "Secret" && o.Object["type"] == "helm.sh/release.v1":
 		return "Helm would manage the original's objects through it"
+	case slices.Contains(installers, kind):
+		return "it would manage the original's objects"
 	case kind == "Service":
 		makeInternal(spec)
 	case kind == "RoleBinding.rbac.authorization.k8s.io":
@@ -257,6 +291,21 @@ func separatePods(spec map[string]any) (reason string) {
 		}
 	}
 	return ""
+}
+
+// imagesOf returns the images of the pods and workloads among objects. A ReplicaSet may be mere history.
+func imagesOf(objects []*unstructured.Unstructured) map[string]bool {
+	images := map[string]bool{}
+	for _, o := range objects {
+		isHistory := kindOf(o) == "ReplicaSet.apps" && metav1.GetControllerOf(o) != nil
+		if path := podSpecs[kindOf(o)]; path != nil && !isHistory {
+			spec := mapAt(o.Object, path...)
+			for _, container := range slices.Concat(listAt(spec, "initContainers"), listAt(spec, "containers")) {
+				images[stringAt(container, "image")] = true
+			}
+		}
+	}
+	return images
 }
 
 // The following functions return the zero value for a field that is absent or has another type. They copy nothing.

@@ -53,6 +53,10 @@ func TestWhatBecomesOfEachObject(t *testing.T) {
 		{"v1 Endpoints metadata: {name: external}", same, same},
 		{"networking.k8s.io/v1 Ingress", same, skipped},
 		{"gateway.networking.k8s.io/v1 HTTPRoute", same, skipped},
+		{"kustomize.toolkit.fluxcd.io/v1 Kustomization", same, skipped},
+		{"argoproj.io/v1alpha1 Application", same, skipped},
+		{"v1 Secret type: bootstrap.kubernetes.io/token", skipped, skipped},
+		{"rbac.authorization.k8s.io/v1 Role metadata: {ownerReferences: [{kind: Secret, name: bootstrap-token-abcdef}]}", skipped, skipped},
 		{"v1 Secret type: helm.sh/release.v1", same, skipped},
 		{"v1 Secret type: kubernetes.io/service-account-token, data: {token: t, own: o}",
 			"v1 Secret type: kubernetes.io/service-account-token, data: {own: o}", same},
@@ -97,5 +101,32 @@ func TestWorkloadsFollowWhatTheyNeedAndOperatorsWhatTheyOwn(t *testing.T) {
 	}
 	if got, want := strings.Join(kinds, " "), "ServiceAccount Secret Policy Service PersistentVolumeClaim StatefulSet Database"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestAPausedDeploymentGetsItsReplicaSets(t *testing.T) {
+	var objects []*unstructured.Unstructured
+	for _, name := range []string{"true", "false"} {
+		objects = append(objects, parse(t, "shop", "apps/v1 Deployment metadata: {uid: 'is-"+name+"'}, spec: {paused: "+name+"}"),
+			parse(t, "shop", "apps/v1 ReplicaSet metadata: {name: of-"+name+
+				", ownerReferences: [{kind: Deployment, controller: true, uid: 'is-"+name+"'}]}"))
+	}
+	if items := makePlan(objects, "shop").items; len(items) != 3 || items[1].object.GetName() != "of-true" {
+		t.Errorf("got %v, want both Deployments, and the ReplicaSet of the paused one", items)
+	}
+}
+
+func TestTheAPIServersObjectsAreNotRestored(t *testing.T) {
+	for text, namespace := range map[string]string{
+		"v1 Service metadata: {name: kubernetes}":                           "default",
+		"v1 Endpoints metadata: {name: kubernetes}":                         "default",
+		"discovery.k8s.io/v1 EndpointSlice metadata: {name: kubernetes}":    "default",
+		"v1 ConfigMap metadata: {name: extension-apiserver-authentication}": "kube-system",
+	} {
+		for in, want := range map[string]int{namespace: 0, "shop": 1} {
+			if got := len(makePlan([]*unstructured.Unstructured{parse(t, in, text)}, in).items); got != want {
+				t.Errorf("%s in %s: got %d objects, want %d", text, in, got, want)
+			}
+		}
 	}
 }

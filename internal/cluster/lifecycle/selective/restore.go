@@ -35,6 +35,8 @@ type Config struct {
 	// Overwrite replaces what exists. SetAside then receives each object before that, and nodes set aside the data.
 	Overwrite bool
 	SetAside  func(*unstructured.Unstructured) error
+	// AllowPartial lets Overwrite replace the data of some claims, although the backup lacks that of others.
+	AllowPartial bool
 	// IsLatest means that the user has not chosen the backup. An unfinished restore then continues with its own.
 	IsLatest bool
 }
@@ -160,6 +162,12 @@ func (r *restore) prepareObjects(objects []*unstructured.Unstructured, volumes m
 	}
 
 	for _, it := range p.items {
+		if isLeft, err := r.writer.isLeftToController(r.ctx, it.saved); err != nil {
+			return err
+		} else if isLeft {
+			continue
+		}
+		r.items = append(r.items, it)
 		if it.phase == claims {
 			it.object.SetName(cmp.Or(r.AsClaim, it.object.GetName()))
 			if err := r.prepareClaim(it, volumes, info); err != nil {
@@ -167,8 +175,7 @@ func (r *restore) prepareObjects(objects []*unstructured.Unstructured, volumes m
 			}
 		}
 	}
-	r.items = p.items
-	return nil
+	return r.checkRestarts(imagesOf(objects))
 }
 
 // AbsentError means that the backup lacks what is to be restored, which an earlier one may have. Nothing has changed.
@@ -193,6 +200,10 @@ func (r *restore) selectObjects(s *state) ([]*unstructured.Unstructured, error) 
 		return nil, AbsentError("the backup has no namespace " + r.Namespace)
 	case saved.GetDeletionTimestamp() != nil:
 		return nil, AbsentError("namespace " + r.Namespace + " was being deleted during the backup")
+	}
+	if began, err := time.Parse(time.RFC3339Nano, saved.GetAnnotations()[restoringFrom]); err == nil {
+		r.Cluster.Notify.Warnf("this backup may lack objects of namespace %s, whose restore from the backup of %s was unfinished",
+			r.Namespace, began.Local().Format(time.DateTime))
 	}
 	r.namespace = saved
 	return s.objectsIn(r.ctx, r.Namespace)

@@ -157,6 +157,27 @@ func (v view) obstacle(g group, pod *v1.Pod, node *v1.Node) string {
 	return ""
 }
 
+// leftBehind describes the claims that keep pods from starting on the nodes that get their other claims.
+func (v view) leftBehind(copies []*newCopy) (texts []string) {
+	for _, cp := range copies {
+		for _, pod := range usersOf(v.pods, cp.claim) {
+			for _, name := range pods.ClaimNames(pod) {
+				key := pod.Namespace + "/" + name
+				claim := v.claim(key)
+				volume := v.volumeOf(claim)
+				isRestored := slices.ContainsFunc(copies, func(c *newCopy) bool { return c.claim == key })
+				stays := volume != nil && !isEphemeral(claim) && !isRestored
+				if stays && storagehelpers.CheckNodeAffinity(volume.Object, cp.to.Labels) != nil {
+					const format = "pod %s cannot start until its claim %s is on node %s too"
+					texts = append(texts, fmt.Sprintf(format, keyOf(pod), key, cp.to.Name))
+				}
+			}
+		}
+	}
+	slices.Sort(texts)
+	return slices.Compact(texts)
+}
+
 // isSameBinding reports whether a volume still has the node and the claim that it had.
 func isSameBinding(volume, earlier *v1.PersistentVolume) bool {
 	return volume.UID == earlier.UID && relocation.IsBuiltIn(volume) &&

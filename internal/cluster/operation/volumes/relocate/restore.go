@@ -60,6 +60,16 @@ func (c *Claim) Key() string { return c.claim }
 // Node returns where the claim is restored.
 func (c *Claim) Node() string { return c.to.Name }
 
+// HasData reports whether the claim has data that the restore is to replace.
+func (c *Claim) HasData() bool { return c.from != "" }
+
+// PodsToRestart returns the pods whose controllers will start them again on a claim's new data.
+func (r *Restore) PodsToRestart(c *Claim) []*v1.Pod {
+	return slices.DeleteFunc(usersOf(r.view.pods, c.claim), func(pod *v1.Pod) bool {
+		return pod.DeletionTimestamp != nil || metav1.GetControllerOf(pod) == nil
+	})
+}
+
 // KeptError means that a claim exists, and keeps its data.
 type KeptError struct {
 	Reason string
@@ -239,6 +249,9 @@ func (r *Restore) Finish() error {
 		if c.keepsOld != "" && c.Missing == "" {
 			r.Notify.Infof("%s: node %s keeps its previous data, in storage/%s", c.claim, c.keepsOld, c.volume.Name)
 		}
+	}
+	for _, text := range r.view.leftBehind(last.copies) {
+		r.Notify.Warnf("%s", text)
 	}
 	return nil
 }
