@@ -393,10 +393,10 @@ func (t *Tunnel) deleteStale(link netlink.Link, peers []Peer) error {
 	return errors.Join(failed...)
 }
 
-// isOfPeer reports whether r is one of our routes to a peer node, as opposed to a route that the kernel adds to every
-// IPv6 link.
+// isOfPeer reports whether r is one of our routes to a peer node, as opposed to a route that the kernel adds for an
+// IPv6 link or address. Deleting one of those would trigger another Sync, which would bring it back.
 func isOfPeer(r *netlink.Route) bool {
-	if r.Dst == nil {
+	if r.Dst == nil || r.Protocol == unix.RTPROT_KERNEL {
 		return false
 	}
 	ones, bits := r.Dst.Mask.Size()

@@ -239,3 +239,41 @@ func TestLoopbackClientsReachOtherNodes(t *testing.T) {
 		t.Errorf("the client is seen as %s, want its node's address %s", got, a.network.NodeAddrs()[0])
 	}
 }
+
+// Peers.Run responds to every removal from the tunnel's link with a rewrite, so a rewrite must remove nothing.
+func TestRewritingAnUnchangedTunnelTriggersNoFurtherSync(t *testing.T) {
+	a, b := newHostPair(t, 1500)
+	a.sync(t, b.peer)
+	var removals <-chan map[int]bool
+	within(t, a.path, func() (err error) {
+		removals, err = watchRemovals(t.Context())
+		return err
+	})
+
+	var tunnel, wire netlink.Link
+	within(t, a.path, func() (err error) {
+		a.tunnel.forget(map[int]bool{everyLink: true})
+		if err := a.tunnel.Sync([]Peer{b.peer}); err != nil {
+			return err
+		}
+		if tunnel, err = netlink.LinkByName(a.tunnel.name); err != nil {
+			return err
+		}
+		if wire, err = netlink.LinkByName("wire"); err != nil {
+			return err
+		}
+		// This removal is reported after those of the rewrite.
+		addr, _ := netlink.ParseAddr("2001:db8::1/64")
+		return netlink.AddrDel(wire, addr)
+	})
+
+	for links := range removals {
+		if links[tunnel.Attrs().Index] || links[everyLink] {
+			t.Fatalf("got removals from the links %v, want none from the tunnel", links)
+		}
+		if links[wire.Attrs().Index] {
+			return
+		}
+	}
+	t.Fatal("the notifications have ended")
+}
