@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -94,26 +93,41 @@ func (d firewalld) moveLinks(from, method string) error {
 	return nil
 }
 
-// setRules replaces the cluster's rich rules in the default zone and in all active zones, because a peer may be reached
-// through any zone.
+// setRules replaces the cluster's rich rules. The default zone and all active zones get them, because a peer may be reached
+// through any zone. The other zones lose those that they got while they were active.
 func (d firewalld) setRules(matches []string) error {
 	var fallback string
+	var zones []string
 	var active map[string]map[string][]string
-	if err := errors.Join(d.call("getDefaultZone").Store(&fallback), d.call("zone.getActiveZones").Store(&active)); err != nil {
+	err := errors.Join(d.call("getDefaultZone").Store(&fallback), d.call("zone.getZones").Store(&zones),
+		d.call("zone.getActiveZones").Store(&active))
+	if err != nil {
 		return fmt.Errorf("list zones: %w", err)
 	}
-	delete(active, fallback)
-	for _, zone := range append(slices.Collect(maps.Keys(active)), fallback) {
-		wanted := matches
-		// These zones are how firewalld bans clients, so only the cluster's nodes get through them.
-		if len(active[zone]["sources"]) > 0 || zone == "drop" || zone == "block" {
-			wanted = slices.DeleteFunc(slices.Clone(matches), isForAnyone)
+
+	for _, zone := range zones {
+		var wanted []string
+		if _, isActive := active[zone]; isActive || zone == fallback {
+			wanted = slices.Clone(matches)
+		}
+		if len(active[zone]["sources"]) > 0 && d.bans(zone) {
+			wanted = slices.DeleteFunc(wanted, isForAnyone)
 		}
 		if err := d.setRulesIn(zone, wanted); err != nil {
 			return fmt.Errorf("rich rules of zone %s: %w", zone, err)
 		}
 	}
 	return nil
+}
+
+// bans reports whether a zone has the target DROP or REJECT, which bans its sources. After an error, it returns true.
+func (d firewalld) bans(zone string) bool {
+	var settings map[string]any
+	if d.call("zone.getZoneSettings2", zone).Store(&settings) != nil {
+		return true
+	}
+	target, _ := settings["target"].(string)
+	return target == "DROP" || strings.Contains(target, "REJECT")
 }
 
 func isForAnyone(match string) bool { return !strings.Contains(match, " source address=") }

@@ -119,7 +119,7 @@ func (g guarded) compare(r ruleSet) (wrong []string) {
 
 	for i, p := range g.probes {
 		open := r.listener
-		if p.kind == published || (p.kind == publishedSocket && !r.bySource) { // a zone of sources decides for sockets
+		if p.kind == published || p.kind == publishedSocket {
 			open = r.published
 		}
 		isPredictable := !r.limited || p.kind == translated || p.kind == published

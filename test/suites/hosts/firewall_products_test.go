@@ -100,6 +100,9 @@ func firewalld(name, prepare, daemon string) product {
 	inZone := func(zone string) string {
 		return fmt.Sprintf("firewall-cmd --zone=%s --add-source=%s --add-source=%s\n", zone, neighbour4, neighbour6)
 	}
+	const newZone = `firewall-cmd --permanent --new-zone=banned; firewall-cmd --permanent --zone=banned --set-target=REJECT
+		firewall-cmd --reload
+		`
 
 	return product{
 		name: name,
@@ -119,6 +122,8 @@ func firewalld(name, prepare, daemon string) product {
 			{name: "trust-the-neighbour", script: inZone("trusted"), listener: true, published: true},
 			{name: "the-neighbour-in-another-zone", script: allow + inZone("internal"), published: true, bySource: true},
 			{name: "ban", script: allow + inZone("drop"), bySource: true},
+			{name: "ban-in-a-new-zone", script: newZone + allow + inZone("banned"), bySource: true},
+			{name: "drop-by-default", script: "firewall-cmd --zone=drop --change-interface=eth0", published: true},
 			{name: "allow-a-mac-address", script: byMAC, published: true, unknown: true},
 		},
 	}

@@ -93,11 +93,15 @@ func (t Table) markZones(rules []rule) []rule {
 		if zone := t.Chains[previous.target]; zone != nil && len(zone.rules) > 0 {
 			previous, wholeZone = zone.rules[len(zone.rules)-1], reflect.DeepEqual(previous.matches, rules[i].matches)
 		}
-		if wholeZone && rules[i].verdict == drop && previous.verdict == accept && reflect.DeepEqual(previous.matches, allICMP) {
+		if wholeZone && rules[i].verdict == drop && previous.acceptsAllICMP() {
 			rules[i].verdict = zoneDefault
 		}
 	}
 	return rules
+}
+
+func (r rule) acceptsAllICMP() bool {
+	return r.verdict == accept && reflect.DeepEqual(r.matches, allICMP)
 }
 
 var allICMP = []match{{field: protocol, spans: []span{exactly(unix.IPPROTO_ICMP), exactly(unix.IPPROTO_ICMPV6)}}}

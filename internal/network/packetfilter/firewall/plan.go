@@ -127,6 +127,8 @@ func (d defaults) search(c *Chain, fallsToDrop bool) {
 			return // a drop that follows belongs to an allowlist, as in DOCKER-USER
 		case r.target != "" && wholeLink:
 			d.search(d.Chains[r.target], fallsToDrop && r.verdict == goTo)
+		case r.target != "" && !d.forward && d.ID.Name == FirewalldTable && r.dependsOnlyOn(family, source):
+			d.searchSourceZone(d.Chains[r.target])
 		}
 		if always && slices.Contains([]verdict{accept, back, goTo}, r.verdict) {
 			return
@@ -134,6 +136,16 @@ func (d defaults) search(c *Chain, fallsToDrop bool) {
 	}
 	if fallsToDrop {
 		d.record(c, rules, false)
+	}
+}
+
+// searchSourceZone records the default of a firewalld zone that is bound to sources. A zone that bans them has none; see markZones.
+func (d defaults) searchSourceZone(c *Chain) {
+	if c == nil || d.seen[c.Name] {
+		return
+	}
+	if i := slices.IndexFunc(slices.DeleteFunc(slices.Clone(c.rules), rule.isProas), rule.acceptsAllICMP); i >= 0 {
+		d.at[c.Name] = i
 	}
 }
 
