@@ -43,7 +43,8 @@ func (c *compiler) addHostSockets(p *v1.ServicePort, all endpoints, served map[F
 
 	// The endpoint does not apply loadBalancerSourceRanges.
 	isPublic := c.node.Public && usesNodeAddresses(c.service) && c.firewall == "" && slices.ContainsFunc(c.balancers, c.isNodeAddress)
-	if !standsIn || !isPublic {
+	// Without a selector, the endpoint may be a process of the host, which stays behind the firewall.
+	if !standsIn || !isPublic || len(c.service.Spec.Selector) == 0 {
 		return
 	}
 	for _, addr := range c.inFamily(c.node.HostAddresses) {

@@ -27,12 +27,14 @@ func TestWhichSocketsOfTheHostAServiceOpens(t *testing.T) {
 		"one that has its port":      {func(_ *v1.Service, n *Node) { n.Rivals = nil }, "192.0.2.1", "[" + endpoint + "]"},
 		"an endpoint elsewhere":      {func(*v1.Service, *Node) {}, "192.0.2.9@there", "[]"},
 		"a pod with its own network": {func(*v1.Service, *Node) {}, "10.42.0.7", "[]"},
+		"one without a selector":     {func(s *v1.Service, _ *Node) { s.Spec.Selector = nil }, "192.0.2.1", "[" + endpoint + "]"},
 		"one with source ranges": {
 			func(s *v1.Service, _ *Node) { s.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"} },
 			"192.0.2.1", "[" + endpoint + "]",
 		},
 	} {
 		s, node := service("s", "10.43.0.1", balancer()), here
+		s.Spec.Selector = map[string]string{"app": "s"}
 		s.Status.LoadBalancer.Ingress = s.Status.LoadBalancer.Ingress[:1]
 		s.Status.Conditions = []metav1.Condition{{Type: nodeAddressesCondition, Message: "192.0.2.1"}}
 		pod := portowner.Claim{Kind: nodemeta.HostNetwork, Addr: netip.IPv4Unspecified(), Protocol: v1.ProtocolTCP, Port: 80}
