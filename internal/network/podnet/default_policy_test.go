@@ -165,6 +165,25 @@ func TestARuleThatCannotBeEvaluatedClosesNothingThatItCannotAffect(t *testing.T)
 	}
 }
 
+func TestTheRulesOfCommonSoftwareCloseNoPort(t *testing.T) {
+	const ssh = "-A INPUT -p tcp --dport 22 -m conntrack --ctstate NEW -m recent "
+	w := newUnpublished(t)
+	for name, rules := range map[string]string{
+		"a rate limit for SSH": "-N limit; -A limit -m limit --limit 3/min -j LOG; -A limit -j REJECT; " +
+			ssh + "--set; " + ssh + "--update --seconds 30 --hitcount 6 -j limit",
+		"Tailscale": "-N ts; -A INPUT -j ts; -A ts -s 100.115.92.0/23 ! -i tailscale0 -j RETURN; " +
+			"-A ts -s 100.64.0.0/10 ! -i tailscale0 -j DROP; -A ts -i tailscale0 -j ACCEPT",
+		"Docker Swarm": "-A INPUT -p udp --dport 4789 -m policy --dir in --pol none -j DROP",
+		"a kubelet":    "-A INPUT ! -s 127.0.0.0/8 -d 127.0.0.0/8 -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP",
+	} {
+		w.eachFirewall("iptables "+strings.ReplaceAll(rules, ";", "; iptables"), func(string) {
+			if j := w.expectVerdict(true, "192.0.2.1:8080", name); j.Reason != "" {
+				t.Errorf("%s: got the reason %q, want none", name, j.Reason)
+			}
+		})
+	}
+}
+
 func TestTheRemedyOpensABlockedPort(t *testing.T) {
 	for load, addr := range map[string]string{
 		"iptables -P INPUT DROP": "192.0.2.1:8080",
