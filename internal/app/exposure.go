@@ -9,6 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/network/nodenet"
@@ -93,9 +94,11 @@ func (s *system) reachable(inside []nodenet.Port) (ports []nodenet.Port) {
 		return ports
 	case s.config.Plan.Placement == plan.UserNamespace:
 		forwarded := rootless.ForwardsNodePorts()
+		mappings, _ := nodespec.ParsePorts(s.config.Node.Ports) // publishPorts reports an error
 		return slices.DeleteFunc(inside, func(p nodenet.Port) bool {
+			takesPort := func(m nodespec.Port) bool { return m.Host.Port() == p.Port && m.UDP == (p.Protocol == "UDP") }
 			isNodePort := forwarded && s.config.NodePorts.First <= int(p.Port) && int(p.Port) <= s.config.NodePorts.Last
-			return !isNodePort && int(p.Port) != s.cluster.APIPort
+			return (!isNodePort || slices.ContainsFunc(mappings, takesPort)) && int(p.Port) != s.cluster.APIPort
 		})
 	}
 	return inside

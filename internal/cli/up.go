@@ -45,7 +45,7 @@ func (h onHost) Up(ctx context.Context, opts command.UpOptions, _ []string) (err
 	defer func() { err = end(err) }()
 
 	// Another process may take over, and then passes through here itself.
-	if done, err := placement.For(r.Plan).Enter(ctx, r.Config, h.handOver(placement.Start, r)); done || err != nil {
+	if done, err := placement.For(r.Plan).Enter(ctx, r.withSavedPorts(), h.handOver(placement.Start, r)); done || err != nil {
 		return err
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/placement"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/persist"
+	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/sys/advice"
@@ -115,6 +116,24 @@ func (h onHost) addSaved(ctx context.Context, r request) (request, error) {
 	}
 	before, _ := settings.Resolve(current.Only(settings.ClusterScope.Has)) // invalid settings schedule nothing
 	return r, offsite.CheckSchedule(before.Backup, r.Backup)
+}
+
+// withSavedPorts returns the configuration with the ports that the request keeps. A rootless cluster's ports are
+// forwarded before addSaved runs, which reports any error.
+func (r request) withSavedPorts() config.Config {
+	if r.Plan.Placement != plan.UserNamespace || r.received {
+		return r.Config
+	}
+
+	saved, _ := persist.Load(persist.Path(r.Layout)) // the running server is not visible from here
+	inherited, _ := r.inherit(persist.WithOverrides(r.Layout, saved).Only(func(name string) bool {
+		return (name == "service-node-port-range" || name == "publish") && !r.values.Has(name)
+	}))
+	if completed, err := r.over(inherited); err == nil {
+		r.NodePorts = completed.NodePorts
+		r.Node.Ports = completed.Node.Ports
+	}
+	return r.Config
 }
 
 // current returns the cluster's settings before the request.

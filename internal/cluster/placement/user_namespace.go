@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/datadir"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/cidrs"
+	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/notice"
@@ -94,6 +95,9 @@ func rootlessChild(ctx context.Context, c config.Config, cmd Command) (*exec.Cmd
 	}
 
 	namespaces := namespacesFor(c, cmd.Purpose)
+	if cmd.Handover != nil { // other commands have no settings
+		namespaces.Mapped = mappedPorts(c)
+	}
 	if namespaces.Lifetime == rootless.Lasting && !namespaces.Exist() {
 		if err := CheckRootless(namespaces.APIPort); err != nil {
 			return nil, fmt.Errorf("the cluster cannot run without root:\n%w", err)
@@ -115,6 +119,20 @@ func rootlessChild(ctx context.Context, c config.Config, cmd Command) (*exec.Cmd
 	child.Env, child.Stdin, child.Stdout, child.Stderr = cmd.environment(), cmd.In, cmd.Out, cmd.Err
 	child.Cancel = process.Terminate(child)
 	return child, child.Err
+}
+
+// mappedPorts returns rootless.Config.Mapped.
+func mappedPorts(c config.Config) map[string][]int {
+	mapped := map[string][]int{}
+	ports, _ := nodespec.ParsePorts(c.Node.Ports) // the server reports an error
+	for _, p := range ports {
+		protocol := "tcp"
+		if p.UDP {
+			protocol = "udp"
+		}
+		mapped[protocol] = append(mapped[protocol], int(p.Host.Port()))
+	}
+	return mapped
 }
 
 func namespacesFor(c config.Config, purpose Purpose) rootless.Config {

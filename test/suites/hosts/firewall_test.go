@@ -205,6 +205,8 @@ func (g guarded) onTwoHosts(addrs []netip.Addr) {
 			})
 			g.step("down", func(s site) {
 				s.Root(agent).Must(`settings() { firewall-cmd --list-all-zones | grep -E 'proa|p[0-9a-f]{5}_|priority="'; }
+					firewall-cmd --zone=home --add-interface=eth0; eventually sh -c 'firewall-cmd --zone=home --list-rich-rules | grep priority'
+					firewall-cmd --zone=home --remove-interface=eth0
 					settings; proa down; fails settings; proa up --service=false`)
 				expectClusterTraffic(s)
 			})
@@ -244,12 +246,12 @@ func expectClusterTraffic(s site) {
 
 // behindMappings tests a cluster with its own network, whose ports on the host are port mappings.
 func (g guarded) behindMappings(addrs []netip.Addr) {
-	const node, public, inside = 30000, 30002, 31000
-	g.Share("objects.yaml", fmt.Sprintf(busyboxPod, inside, public))
-	g.Must(fmt.Sprintf(`proa up --service=false $way --service-node-port-range %d-31099 \
-			--publish 0.0.0.0:%[2]d:%[1]d --publish 0.0.0.0:%[3]d:%[3]d
+	const node, public = 30000, 30002
+	g.Share("objects.yaml", fmt.Sprintf(busyboxPod, node, public))
+	g.Must(fmt.Sprintf(`proa up --service=false $way --service-node-port-range %d-30009 \
+			--publish 0.0.0.0:%[1]d:%[1]d --publish 0.0.0.0:%[2]d:%[2]d
 		proa image import $shared/busybox.tar
-		`, inside, node, public) + deploy)
+		`, node, public) + deploy)
 
 	kind := socket
 	if g.way.Facts.Rootless {
@@ -257,6 +259,14 @@ func (g guarded) behindMappings(addrs []netip.Addr) {
 	}
 	g.probes = append(g.probes, probes("a mapped node port", kind, addrs, node, "TCP")...)
 	g.probes = append(g.probes, probes("a mapped load balancer", kind, addrs, public, "TCP")...)
+	if g.way.Facts.Rootless {
+		g.step("mappings-in-the-node-port-range", func(s site) {
+			s.Must(`out=$(fails proa up --service=false --publish 30001:80 2>&1); echo "$out"
+				echo "$out" | grep 'first to change --publish'
+				proa restart; proa up --service=false; proa down; proa up --service=false`)
+			guarded{s, g.probes}.expect(noRules)
+		})
+	}
 	g.each([]*cluster.Host{g.machine}, guarded.tryRules)
 }
 

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,6 +32,9 @@ type Config struct {
 	APIPort int `json:"apiPort"`
 	// NodePorts is FIRST-LAST. "" keeps the forwarded range, or selects the default.
 	NodePorts string `json:"nodePorts,omitempty"`
+	// Mapped has the host's ports that port mappings listen on, by "tcp" and "udp". They are left out of the NodePorts.
+	// nil keeps those that are left out now.
+	Mapped map[string][]int `json:"mapped"`
 	// OnlyAPIAt, if set, is the host's address from which the API server's port, and no other, is forwarded.
 	OnlyAPIAt string   `json:"onlyAPIAt,omitempty"`
 	User      int      `json:"user"` // the user's ID on the host
@@ -92,13 +97,22 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 	if forwarded := cmp.Or(r.NodePorts, defaultNodePorts); err == nil && r.Network.alive() && cmp.Or(c.NodePorts, forwarded) != forwarded {
 		err = advice.Errorf("ports %s are forwarded to this cluster; run %s first to change --service-node-port-range", forwarded, advice.Run("down"))
 	}
+	c.NodePorts = cmp.Or(c.NodePorts, r.NodePorts)
+	if c.Mapped == nil {
+		c.Mapped = r.Mapped
+	} else {
+		c.Mapped = c.mappedNodePorts()
+	}
+	if err == nil && r.Network.alive() && !maps.EqualFunc(c.Mapped, r.Mapped, slices.Equal) {
+		err = advice.Errorf("ports %s are forwarded to this cluster; run %s first to change --publish for one of them",
+			cmp.Or(c.NodePorts, defaultNodePorts), advice.Run("down"))
+	}
 	if err != nil || c.APIPort == 0 || r.Network.alive() && r.APIPort == c.APIPort {
 		return r, made, err
 	}
 	if r.Network.alive() {
 		return r, made, advice.Errorf("port %d is forwarded to this cluster; run %s first to change --api-port", r.APIPort, advice.Run("down"))
 	}
-	c.NodePorts = cmp.Or(c.NodePorts, r.NodePorts)
 	if r.HostRanges, err = netdump.RoutedRanges(true); err == nil {
 		r.Network, err = c.startNetwork(ctx, r.Holder.PID)
 	}
@@ -109,6 +123,7 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 		return r, made, err
 	}
 	r.APIPort, r.NodePorts = c.APIPort, c.NodePorts
+	r.Mapped = c.Mapped
 	return r, made, c.save(r)
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -88,14 +89,41 @@ func startPasta(ctx context.Context, holder int, arguments []string) error {
 	return nil
 }
 
+// isNodePort reports whether a port is in the range of node ports.
+func (c Config) isNodePort(port int) bool {
+	var first, last int
+	_, _ = fmt.Sscanf(cmp.Or(c.NodePorts, defaultNodePorts), "%d-%d", &first, &last) // the range has been validated
+	return first <= port && port <= last
+}
+
+// mappedNodePorts returns those of the Mapped ports that pasta would otherwise listen on, sorted.
+func (c Config) mappedNodePorts() map[string][]int {
+	taken := map[string][]int{}
+	for protocol, ports := range c.Mapped {
+		for _, port := range slices.Compact(slices.Sorted(slices.Values(ports))) {
+			if c.isNodePort(port) && c.OnlyAPIAt == "" && ForwardsNodePorts() {
+				taken[protocol] = append(taken[protocol], port)
+			}
+		}
+	}
+	return taken
+}
+
 // pastaArguments returns the arguments for pasta(1). They disable access from pods to the host's loopback addresses.
 func (c Config) pastaArguments(pidFile string) []string {
-	nodePorts := cmp.Or(c.NodePorts, defaultNodePorts)
-	tcp, first, last := nodePorts, 0, 0
-	if _, _ = fmt.Sscanf(nodePorts, "%d-%d", &first, &last); c.APIPort < first || c.APIPort > last { // pasta rejects overlapping ranges
-		tcp = fmt.Sprintf("%d,%s", c.APIPort, nodePorts)
+	nodePorts := func(protocol string) string {
+		spec := cmp.Or(c.NodePorts, defaultNodePorts)
+		for _, port := range c.Mapped[protocol] {
+			spec += fmt.Sprintf(",~%d", port)
+		}
+		return spec
 	}
-	ports := []string{"--tcp-ports", tcp, "--udp-ports", nodePorts}
+
+	tcp := nodePorts("tcp")
+	if !c.isNodePort(c.APIPort) { // pasta rejects overlapping ranges
+		tcp = fmt.Sprintf("%d,%s", c.APIPort, tcp)
+	}
+	ports := []string{"--tcp-ports", tcp, "--udp-ports", nodePorts("udp")}
 	if c.OnlyAPIAt != "" {
 		ports = []string{"--tcp-ports", fmt.Sprintf("%s/%d", c.OnlyAPIAt, c.APIPort), "--udp-ports", "none"}
 	}

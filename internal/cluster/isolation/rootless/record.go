@@ -22,7 +22,8 @@ type record struct {
 	APIPort   int     `json:"apiPort,omitempty"`   // forwarded from the host
 	NodePorts string  `json:"nodePorts,omitempty"` // likewise; "" means defaultNodePorts
 
-	HostRanges []netip.Prefix `json:"hostRanges,omitempty"` // see HostRanges
+	Mapped     map[string][]int `json:"mapped,omitempty"`     // left out of the NodePorts
+	HostRanges []netip.Prefix   `json:"hostRanges,omitempty"` // see HostRanges
 }
 
 // process identifies a process by PID and start time, because PIDs are reused.
