@@ -146,6 +146,10 @@ func TestCorruptFilesAreReported(t *testing.T) {
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), dir) {
 				t.Errorf("%v, want ErrCorrupt and the directory", err)
 			}
+			// A start that has panicked leaves a goroutine that is about to create etcd's next log file, by its path.
+			if err := os.Rename(memberDir(dir), filepath.Join(dir, "abandoned")); err != nil {
+				t.Fatal(err)
+			}
 		})
 	}
 }
