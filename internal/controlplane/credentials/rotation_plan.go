@@ -88,7 +88,8 @@ func (o rotationObservation) dependents() (holdouts []Holdout) {
 		switch {
 		case n.ca == o.ca:
 		case n.ready:
-			holdouts = append(holdouts, Holdout{"node", n.name, "is renewing its certificates and its pods' tokens; if this persists, see its log", true})
+			const renewing = "is renewing its certificates and its pods' tokens; if this persists, see its log"
+			holdouts = append(holdouts, Holdout{"node", n.name, renewing, true})
 		default:
 			remedy := "is not Ready: start it, or remove it with `proa node remove " + n.name + "`"
 			holdouts = append(holdouts, Holdout{"node", n.name, remedy, false})

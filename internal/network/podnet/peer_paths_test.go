@@ -176,7 +176,8 @@ func TestAnEncryptingPeerKeepsEncryptingOnAnotherPath(t *testing.T) {
 	tunnel := NewTunnel("aaaa", 77, nil, nil)
 	tunnel.wireguard.now = func() time.Time { return now }
 	tunnel.wireguard.since = map[wgtypes.Key]time.Time{key: now.Add(-settleTime)}
-	peer := Peer{Key: key, sameHost: true}.via(paths.Path{To: netip.MustParseAddrPort("192.0.2.7:31000"), From: netip.MustParseAddr("192.0.2.8")})
+	path := paths.Path{To: netip.MustParseAddrPort("192.0.2.7:31000"), From: netip.MustParseAddr("192.0.2.8")}
+	peer := Peer{Key: key, sameHost: true}.via(path)
 	if !tunnel.encrypts(peer) {
 		t.Error("plaintext is accepted again")
 	}
