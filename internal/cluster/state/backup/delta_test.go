@@ -51,8 +51,7 @@ func TestReplicaEqualsTheOriginalWhateverHappensBetweenPasses(t *testing.T) {
 	parent := t
 	rapid.Check(t, func(t *rapid.T) {
 		from, to := parent.TempDir(), parent.TempDir()
-		defer os.RemoveAll(from)
-		defer os.RemoveAll(to)
+		defer func() { check(parent, errors.Join(os.RemoveAll(from), os.RemoveAll(to))) }()
 		names := rapid.SampledFrom([]string{"a", "b", "c", "a/a", "a/b", "b/a", "a/a/a"})
 		sizes := rapid.SampledFrom([]int{0, 1, pageSize, blockSize, blockSize + 1, 3*blockSize + 5, patchSize + pageSize + 7})
 		original := &Original{Dir: from}
