@@ -53,6 +53,7 @@ func (n *node) config() []byte {
 	return fmt.Appendf(nil, `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 address: 127.0.0.1
+port: 10250
 readOnlyPort: %d
 staticPodPath: %q
 resolvConf: %q
@@ -110,7 +111,10 @@ func (n *node) join(ctx context.Context) error {
 		return err
 	}
 	_, join, _ := strings.Cut(printed, "proa join ")
-	args := []string{"join", "--service=false", "--node-name", nodeName, "--config", n.configFile(), "--data-dir", n.dataDir()}
+	args := []string{
+		"join", "--service=false", "--node-name", nodeName, "--config", n.configFile(), "--data-dir", n.dataDir(),
+		"--private-host-paths=false", // the specs share files with pods, also on a host that has another cluster
+	}
 	_, err = output(ctx, n.Binary, append(args, strings.Fields(join)...)...)
 	return err
 }
