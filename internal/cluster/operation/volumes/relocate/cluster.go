@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/cluster/state/userdata"
 	"github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/sys/notice"
 )
 
@@ -86,16 +86,10 @@ func (v view) target(name string) (*v1.Node, error) {
 	switch {
 	case twin != nil:
 		return nil, fmt.Errorf("the nodes %s and %s have the same hostname label, by which a volume selects its node", name, twin.Name)
-	case !isReady(node):
+	case !nodemeta.IsReady(node):
 		return nil, fmt.Errorf("node %s is not Ready", name)
 	}
 	return node, nil
-}
-
-func isReady(node *v1.Node) bool {
-	return node != nil && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-		return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue
-	})
 }
 
 func keyOf(object metav1.Object) string { return object.GetNamespace() + "/" + object.GetName() }

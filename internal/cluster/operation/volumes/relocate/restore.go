@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/userdata"
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/relocation"
 	"github.com/proa-project/proa/internal/sys/pace"
 )
@@ -208,7 +209,7 @@ func (r *Restore) examine(volume *userdata.Volume) (state control.TransferState,
 			return state, false, err
 		}
 		node, getErr := r.API.CoreV1().Nodes().Get(r.ctx, volume.Node, metav1.GetOptions{})
-		if getErr != nil || !isReady(node) {
+		if getErr != nil || !nodemeta.IsReady(node) {
 			return state, getErr == nil, getErr
 		}
 
