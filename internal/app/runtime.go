@@ -60,7 +60,7 @@ func (s *system) startNodeRuntime(ctx context.Context, components *errgroup.Grou
 		if err := s.openMachine(); err != nil {
 			return kubelet.Runtime{}, err
 		}
-		runtime, err := kubelet.DialRuntime(ctx, s.node.criSocket)
+		runtime, err := kubelet.DialRuntime(ctx, s.node.criSocket, s.layout.Data)
 		if err == nil {
 			runtime.Containers = s.connectExternalRuntime(ctx, components, runtime.Containers)
 		}
@@ -78,7 +78,7 @@ func (s *system) startNodeRuntime(ctx context.Context, components *errgroup.Grou
 	}
 	s.network.get().StartPolicies(ctx, components, attached)
 	return kubelet.Runtime{
-		Containers: nodecri.InProcess(service), Images: store, Streams: service.Streams(),
+		Containers: nodecri.InProcess(service), Images: store, ImagesDir: s.layout.Images, Streams: service.Streams(),
 		PullProgress: s.runtime.PullProgress, CgroupMetrics: service.CgroupMetrics, PruneCache: s.runtime.Images.PruneCache,
 		PruneRegistry: func(ctx context.Context) { s.registry.get().Reclaim(ctx) },
 	}, nil

@@ -35,8 +35,8 @@ type Config struct {
 	Runtime Runtime
 	// PruneCache deletes cached layers that belong to no image. It is nil if the runtime has no such cache.
 	PruneCache func(context.Context) error
-	// Dir is any directory on the image file system.
-	Dir    string
+	// Dir returns any directory on the image file system.
+	Dir    func() string
 	Policy Policy
 	// Report records an event on the node when too little space could be freed ("FreeDiskSpaceFailed"). May be nil.
 	Report func(reason, message string)
@@ -58,7 +58,7 @@ type usage struct{ detected, last time.Time }
 
 // New returns a Collector.
 func New(cfg Config) (*Collector, error) {
-	if cfg.Images == nil || cfg.Runtime == nil || (cfg.Dir == "" && cfg.Disk == nil) {
+	if cfg.Images == nil || cfg.Runtime == nil || (cfg.Dir == nil && cfg.Disk == nil) {
 		return nil, errors.New("image collection: Images, Runtime and Dir are needed")
 	}
 	if cfg.Policy == (Policy{}) {
@@ -68,7 +68,7 @@ func New(cfg Config) (*Collector, error) {
 		return nil, fmt.Errorf("image collection: invalid thresholds %d and %d percent", p.LowPercent, p.HighPercent)
 	}
 	if cfg.Disk == nil {
-		cfg.Disk = func() (Disk, error) { return statfs(cfg.Dir) }
+		cfg.Disk = func() (Disk, error) { return statfs(cfg.Dir()) }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

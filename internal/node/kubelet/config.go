@@ -90,10 +90,11 @@ type Certificates interface {
 	Expires() time.Time
 }
 
-// Runtime is a container runtime. An external runtime has only Containers and Images.
+// Runtime is a container runtime. An external runtime has only Containers, Images and ImagesDir.
 type Runtime struct {
 	Containers    node.Runtime
 	Images        node.Images
+	ImagesDir     func() string // any directory on the images' file system
 	Streams       http.Handler
 	PullProgress  func(image string) (progress string, pulling bool)
 	CgroupMetrics stats.CgroupMetrics
@@ -102,11 +103,11 @@ type Runtime struct {
 }
 
 // DialRuntime connects to an external CRI runtime. The connection is closed when ctx is cancelled.
-func DialRuntime(ctx context.Context, socket string) (Runtime, error) {
+func DialRuntime(ctx context.Context, socket, dataDir string) (Runtime, error) {
 	remote, err := nodecri.Dial(socket)
 	if err != nil {
 		return Runtime{}, err
 	}
 	context.AfterFunc(ctx, func() { remote.Close() })
-	return Runtime{Containers: remote, Images: remote}, nil
+	return Runtime{Containers: remote, Images: remote, ImagesDir: nodecri.FindImagesDir(ctx, remote, dataDir)}, nil
 }

@@ -99,7 +99,7 @@ func (k *Kubelet) StartMaintenance(ctx context.Context, components *errgroup.Gro
 		return nil
 	})
 	loops, err := newReclaimLoops(reclaimConfig{
-		Settings: k.cfg.Settings, ImagesDir: k.cfg.Layout.Images(), Cgroups: k.cgroups,
+		Settings: k.cfg.Settings, ImagesDir: k.cfg.Runtime.ImagesDir, Cgroups: k.cgroups,
 		Agent: k.Agent, Runtime: k.cfg.Runtime.Containers, Images: k.cfg.Runtime.Images, Registrar: k.Registrar, Stats: k.stats, Metrics: k.metrics,
 		PruneCache: k.cfg.Runtime.PruneCache, Pressure: k.admitter.SetPressure, Recorder: k.recorder, Log: k.cfg.Log,
 		KeptFiles: k.cfg.KeptFiles, PruneRegistry: k.cfg.Runtime.PruneRegistry,

@@ -24,7 +24,7 @@ import (
 // reclaimConfig configures newReclaimLoops. All fields but PruneCache, PruneRegistry and KeptFiles are required.
 type reclaimConfig struct {
 	Settings  *nodeconfig.Settings
-	ImagesDir string
+	ImagesDir func() string
 	Cgroups   *cgroup.Tree // cgroup tree of all pods
 
 	Agent     *node.Agent

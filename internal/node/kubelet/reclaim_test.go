@@ -75,7 +75,8 @@ func TestOnlyDiskPressurePrunesTheRegistry(t *testing.T) {
 	root := t.TempDir()
 	var cache, registry int
 	c := reclaimConfig{
-		Settings: &nodeconfig.Settings{}, ImagesDir: root, Runtime: emptyRuntime{}, Images: emptyRuntime{}, Registrar: &register.Registrar{},
+		Settings: &nodeconfig.Settings{}, ImagesDir: func() string { return root },
+		Runtime: emptyRuntime{}, Images: emptyRuntime{}, Registrar: &register.Registrar{},
 		PruneCache:    func(context.Context) error { cache++; return nil },
 		PruneRegistry: func(context.Context) { registry++ },
 		Log:           slog.New(slog.DiscardHandler),

@@ -18,8 +18,8 @@ func (k *Kubelet) makeStats() (err error) {
 		NodeName: k.cfg.Cluster.Node, Runtime: k.cfg.Runtime.Containers, Images: k.cfg.Runtime.Images, Pods: k.Agent.Pods,
 		VolumePath: k.Volumes.Path, VolumePlugin: k.Volumes.Plugin, AgentMetrics: k.metrics.Agent,
 		Directories: k.storage.Directories, OpenPath: k.Volumes.OpenPath,
-		DataDir: k.cfg.Layout.Data, ImagesDir: k.cfg.Layout.Images(), PodsDir: k.cfg.Layout.Pods(), LogsDir: k.cfg.Layout.PodLogs(), Log: k.cfg.Log,
-		ReadCgroup: k.cfg.ReadCgroup, CgroupMetrics: k.cfg.Runtime.CgroupMetrics, Machine: k.Registrar.LocalNode,
+		DataDir: k.cfg.Layout.Data, ImagesDir: k.cfg.Runtime.ImagesDir, PodsDir: k.cfg.Layout.Pods(), LogsDir: k.cfg.Layout.PodLogs(),
+		ReadCgroup: k.cfg.ReadCgroup, CgroupMetrics: k.cfg.Runtime.CgroupMetrics, Machine: k.Registrar.LocalNode, Log: k.cfg.Log,
 		Cgroups: stats.Cgroups{
 			Pods: k.cgroups.Base(), Runtime: k.cfg.Layout.Cgroup() + "/keeper", Misc: k.cfg.Settings.Configuration.SystemCgroups,
 		},

@@ -70,9 +70,9 @@ type Config struct {
 	CgroupMetrics CgroupMetrics
 	// Machine returns the node's capacity and IDs. If nil, there are no machine metrics.
 	Machine func() *v1.Node
-	// ImagesDir holds images and containers' layers, possibly on a dedicated file system. If empty, they are in
+	// ImagesDir returns the directory of images and containers' layers, possibly on a dedicated file system. If nil, they are in
 	// DataDir.
-	ImagesDir string
+	ImagesDir func() string
 	// DataDir is any directory on the node's file system. PodsDir holds the pod directories, named by UID. LogsDir holds the
 	// pod logs as <namespace>_<name>_<uid>/<container>.
 	DataDir, PodsDir, LogsDir string
@@ -180,10 +180,10 @@ func (p *Provider) addFileSystems(in *Input) error {
 		return err
 	}
 	in.Disk = &disk
-	if p.cfg.ImagesDir == "" || !DifferentFileSystems(p.cfg.DataDir, p.cfg.ImagesDir) {
+	if p.cfg.ImagesDir == nil || !DifferentFileSystems(p.cfg.DataDir, p.cfg.ImagesDir()) {
 		return nil
 	}
-	images, err := ReadFileSystem(p.cfg.ImagesDir)
+	images, err := ReadFileSystem(p.cfg.ImagesDir())
 	if err != nil {
 		return err
 	}
