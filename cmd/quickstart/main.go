@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -60,8 +61,12 @@ func run(ctx context.Context, o options) error {
 	}
 	s := &server{options: o, began: time.Now()}
 	srv := &http.Server{Addr: ":" + strconv.Itoa(o.port), Handler: s.routes(), ReadHeaderTimeout: 10 * time.Second}
+	listener, err := net.Listen("tcp", srv.Addr)
+	if err != nil {
+		return err
+	}
 	failed := make(chan error, 1)
-	go func() { failed <- srv.ListenAndServe() }()
+	go func() { failed <- srv.Serve(listener) }()
 	log.Printf("listening on %s", srv.Addr)
 	select {
 	case err := <-failed:
