@@ -3,6 +3,8 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -11,13 +13,16 @@ func (c *Cluster) LogTail(name string, lines int) string {
 	return Tail(filepath.Join(c.Data, "log", name), lines)
 }
 
-// Tail returns a file's name and its last lines, or the error of reading it.
+// routine matches what the API server's libraries log for each of their workers at every shutdown.
+var routine = regexp.MustCompile(`level=INFO msg="(Shutting down |quota evaluator worker shutdown)`)
+
+// Tail returns a file's name and its last lines that are not routine, or the error of reading it.
 func Tail(file string, lines int) string {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return err.Error()
 	}
-	all := strings.Split(strings.TrimSpace(string(data)), "\n")
+	all := slices.DeleteFunc(strings.Split(strings.TrimSpace(string(data)), "\n"), routine.MatchString)
 	return file + ":\n" + strings.Join(all[max(0, len(all)-lines):], "\n") + "\n"
 }
 

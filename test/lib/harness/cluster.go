@@ -87,7 +87,7 @@ func AwaitAccount(t testing.TB, client kubernetes.Interface, namespace string) {
 func PurgeAtEnd(t testing.TB, c *cluster.Cluster) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(c.LogTail("proa.log", 40))
+			t.Log(c.LogTail("proa.log", 25))
 		}
 		if err := c.Down(context.Background(), true); err != nil {
 			t.Error(err)
