@@ -74,18 +74,18 @@ func TestWatchPods(t *testing.T) {
 		}
 	}
 	f.eventually("ready", func() bool { return f.ready("web") })
-	time.Sleep(300 * time.Millisecond) // the API's responses to the statuses are no news
-	for len(w.ResultChan()) > 0 {
-		next(t, w)
-	}
 
 	labelled := f.get("web").DeepCopy()
 	labelled.Labels = map[string]string{"tier": "front"}
 	if _, err := f.client.CoreV1().Pods("default").Update(context.Background(), labelled, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if got, p := next(t, w); got != "MODIFIED web Running" || p.Labels["tier"] != "front" {
-		t.Errorf("another label: %s %+v", got, p)
+	for labels := map[string]string(nil); labels["tier"] != "front"; { // the statuses up to Ready may come first
+		got, p := next(t, w)
+		if got != "MODIFIED web Running" {
+			t.Fatalf("another label: %s %+v", got, p)
+		}
+		labels = p.Labels
 	}
 	quiet(t, w)
 	onlyVersion := f.get("web").DeepCopy()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/keeper/cgroup"
+	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/hosttest"
 	"github.com/proa-project/proa/internal/sys/waittest"
 )
@@ -58,6 +59,20 @@ func respond(udp *net.UDPConn, name string, pid int) {
 
 var loopback = netip.MustParseAddr("127.0.0.1")
 
+// spawnedSuffix follows the path of pause in the name of a file that exists unless the server is starting a waiter.
+const spawnedSuffix = ".spawned"
+
+// marking is a context that creates a file whenever it is waited for. Guard does that only after it has started a waiter.
+type marking struct {
+	context.Context
+	file string
+}
+
+func (m marking) Done() <-chan struct{} {
+	must(0, os.WriteFile(m.file, nil, 0o600))
+	return m.Context.Done()
+}
+
 // runServer prints its address, and runs until it is killed.
 func runServer(data, pause, kind string) {
 	s := Inherit(context.Background(), must(layout.For(data)), slog.Default())
@@ -67,7 +82,8 @@ func runServer(data, pause, kind string) {
 	switch kind {
 	case "ready":
 		go respond(udp, "server", os.Getpid())
-		go s.Guard(context.Background(), func() (string, error) { return pause, nil })
+		spawned := marking{context.Background(), pause + spawnedSuffix}
+		go s.Guard(spawned, func() (string, error) { return pause, os.RemoveAll(spawned.file) })
 	case "ready later":
 		ready := make(chan os.Signal, 1)
 		signal.Notify(ready, syscall.SIGUSR1)
@@ -177,11 +193,11 @@ func (n *node) only(not int) int {
 	return pids[0]
 }
 
-// waiter is like only, but also gives the server time to write the byte that lets the process outlive it.
+// waiter is like only, but also waits until the server has written the byte that lets the process outlive it.
 func (n *node) waiter(not int) int {
 	n.Helper()
 	pid := n.only(not)
-	time.Sleep(500 * time.Millisecond)
+	n.until("the server has started it", func() bool { return fspath.Exists(n.pause + spawnedSuffix) })
 	return pid
 }
 
