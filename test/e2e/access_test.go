@@ -145,6 +145,9 @@ func TestRevocationAndKeyRotation(t *testing.T) {
 	token := rest.AnonymousClientConfig(breakGlass)
 	token.BearerToken = strings.TrimSpace(s.kubectl("create", "token", "default"))
 	old := append(onBoth(breakGlass), onBoth(token)...)
+	for _, check := range onBoth(token) {
+		waittest.Retry(t, patience, "the binding applies", check)
+	}
 	wantAccess(t, "old credentials", true, old...)
 	seen := map[string]int{}
 	for _, pod := range pods {
@@ -167,10 +170,10 @@ func TestRevocationAndKeyRotation(t *testing.T) {
 		if n := s.pod(pod).Status.ContainerStatuses[0].RestartCount; n != 0 {
 			t.Errorf("%s has restarted %d times", pod, n)
 		}
-		bundle := s.kubectl("exec", pod, "--", "cat", "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt")
-		if strings.Count(bundle, "BEGIN") != 1 || strings.Contains(bundle, strings.TrimSpace(string(breakGlass.CAData))) {
-			t.Errorf("%s has the CAs %s", pod, bundle)
-		}
+		readBundle := []string{"exec", pod, "--", "cat", "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"}
+		s.repeat(readBundle, "is the new CA alone", func(bundle string) bool {
+			return strings.Count(bundle, "BEGIN") == 1 && !strings.Contains(bundle, strings.TrimSpace(string(breakGlass.CAData)))
+		})
 	}
 	wantAccess(t, "old credentials, retired", false, old...)
 	renewed, err := clientcmd.BuildConfigFromFlags("", file)

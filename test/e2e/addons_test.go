@@ -49,6 +49,8 @@ func TestIngressAddonIsInstalledAndRemoved(t *testing.T) {
 		_, err := c.Kubectl(t.Context(), "get", "--namespace=proa-ingress", "gateway/traefik", "deployment/traefik", "ingressclass/traefik")
 		return err == nil
 	})
+	// Admission reads the default class from a cache.
+	s.shows("traefik", "create", "ingress", "trial", "--rule=/=shop:80", "--dry-run=server", "-o=jsonpath={.spec.ingressClassName}")
 	s.kubectl("create", "ingress", "shop", "--rule=shop.localhost/*=shop:80")
 	s.contains(s.kubectl("get", "ingress", "shop", "-o=jsonpath={.spec.ingressClassName}"), "traefik")
 

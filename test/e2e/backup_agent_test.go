@@ -49,7 +49,7 @@ kubectl wait --timeout 2m --for condition=Ready pod/$1`)
 	l.Must("kubectl exec agent -- test -d /v/$(kubectl get pod bare -o jsonpath={.metadata.uid})")
 
 	const volume = `pod=$(kubectl get pod db -o jsonpath={.metadata.uid}) pv=$(kubectl get pvc data -o jsonpath={.spec.volumeName}); `
-	l.Await("^saved$", volume+`kubectl exec agent -- sh -c "cat /v/$pod/volumes/*/$pv/old"`)
+	l.Await("^saved$", volume+`kubectl exec agent -- sh -c "grep . /v/$pod/volumes/*/$pv/old"`)
 	l.Must(volume + `sh -e mount.sh mover /var/lib/kubelet/pods/$(kubectl exec agent -- sh -c "cd /v; echo $pod/volumes/*/$pv")`)
 	l.Expect("^saved$", `kubectl exec mover -- sh -c 'cat /v/old; echo restored >/v/new'`)
 

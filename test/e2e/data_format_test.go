@@ -129,17 +129,6 @@ func checkFormat1(t *testing.T, c *cluster.Cluster) *session {
 	return s
 }
 
-// shows waits until kubectl prints the text.
-func (s *session) shows(want string, args ...string) {
-	s.Helper()
-	var got string
-	s.until("kubectl "+strings.Join(args, " ")+" prints "+want, func() bool {
-		var err error
-		got, err = s.cluster.Kubectl(s.Context(), append([]string{"-n", s.namespace}, args...)...)
-		return err == nil && strings.TrimSpace(got) == want
-	})
-}
-
 func replaceInFile(t *testing.T, path, old, by string) {
 	t.Helper()
 	data, err := os.ReadFile(path)

@@ -72,7 +72,7 @@ func TestDebugCopiesAndNode(t *testing.T) {
 	s.kubectl("debug", "plain", "--copy-to=shared-pid", "--share-processes", "--image=busybox:1.28", "--profile=general", "--", "sleep", "3600")
 	s.kubectl("debug", "plain", "--copy-to=other", "--set-image=*=nginx:1.14.2")
 	s.ready("shared-pid")
-	s.contains(s.kubectl("exec", "shared-pid", "-c", "c", "--", "ps"), "/pause", "sleep 7777", "sleep 3600")
+	s.awaitOutput([]string{"exec", "shared-pid", "-c", "c", "--", "ps"}, "/pause", "sleep 7777", "sleep 3600")
 	s.contains(s.kubectl("get", "pod", "other", "-o", "jsonpath={.spec.containers[*].image}"), "nginx:1.14.2")
 
 	s.kubectl("debug", "node/"+s.node(), "--image=busybox:1.28", "--profile=sysadmin", "--", "chroot", "/host", "cat", "/proc/1/comm")

@@ -82,8 +82,8 @@ spec: {type: ExternalName, externalName: web.NAMESPACE.svc.cluster.local}
 		out, _ := s.cluster.Kubectl(t.Context(), "-n", s.namespace, "exec", "asks", "--", "ping", "-c", "1", "-W", "1", name)
 		s.contains(out, "("+want+")")
 	}
-	s.contains(s.kubectl("exec", "asks", "--", "wget", "-qO-", "http://web"), "first")
-	s.contains(s.kubectl("exec", "asks", "--", "wget", "-qO-", "http://first.pods:8080"), "first")
+	s.reaches("asks", "http://web", "first")
+	s.reaches("asks", "http://first.pods:8080", "first")
 }
 
 // reverse returns the reverse DNS name of an IPv4 address.

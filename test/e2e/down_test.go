@@ -111,11 +111,12 @@ func TestTheWaitForPodsCanBeShortened(t *testing.T) {
 func TestKilledDownStillStopsTheCluster(t *testing.T) {
 	t.Parallel()
 	s, out := aloneAsHost(t), t.TempDir()
-	script := "trap 'until [ -e /out/go ]; do sleep 0.1; done; exit 0' TERM; sleep 3600 & wait"
+	script := "trap 'until [ -e /out/go ]; do sleep 0.1; done; exit 0' TERM; echo trapped; sleep 3600 & wait"
 	manifest := busybox("job", script, "  restartPolicy: OnFailure\n  volumes: [{name: out, hostPath: {path: "+out+"}}]")
 	manifest += "    volumeMounts: [{name: out, mountPath: /out}]\n"
 	s.apply(strings.Replace(manifest, "terminationGracePeriodSeconds: 1", "terminationGracePeriodSeconds: 3600", 1))
 	s.ready("job")
+	s.logs("job", "trapped")
 	status, err := s.cluster.Status(t.Context())
 	s.check(err)
 

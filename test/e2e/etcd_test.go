@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/waittest"
 	"github.com/proa-project/proa/test/lib/cluster"
+	"github.com/proa-project/proa/test/lib/harness"
 )
 
 // outsideEtcd is an external etcd, built from the module that proa embeds, listening on a host address. It requires
@@ -58,7 +58,7 @@ func startEtcd(t *testing.T, at netip.Addr) *outsideEtcd {
 		t.Fatal(err)
 	}
 	e.url = "https://" + freeAddressAt(t, at)
-	peer := "http://" + freeAddress(t)
+	peer := "http://" + freeAddressAt(t, loopback)
 	cmd := exec.Command(binary, "--data-dir", filepath.Join(dir, "data"), "--listen-client-urls", e.url, "--advertise-client-urls", e.url,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer,
 		"--client-cert-auth", "--trusted-ca-file", e.ca, "--cert-file", filepath.Join(dir, "server.crt"), "--key-file", filepath.Join(dir, "server.key"), "--log-level", "error")
@@ -96,19 +96,9 @@ func writePair(t *testing.T, c tls.Certificate, certFile, keyFile string) {
 
 var loopback = netip.MustParseAddr("127.0.0.1")
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	return freeAddressAt(t, loopback)
-}
-
 func freeAddressAt(t *testing.T, at netip.Addr) string {
 	t.Helper()
-	l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return netip.AddrPortFrom(at, uint16(harness.Port(t))).String()
 }
 
 // keys returns the number of etcd keys with the prefix.
@@ -119,7 +109,7 @@ func (e *outsideEtcd) keys(t *testing.T, prefix string) int64 {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	got, err := client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {

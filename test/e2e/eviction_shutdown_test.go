@@ -86,14 +86,14 @@ func TestNodeShutdown(t *testing.T) {
 	s := aloneAsHost(t)
 	volume := "  volumes: [{name: v, hostPath: {path: " + t.TempDir() + "}}]"
 	ends := func(name, code, more string) string {
-		script := "trap 'echo " + name + " >> /v/order; sleep 1; exit " + code + "' TERM; while :; do sleep 0.05; done"
+		script := "trap 'echo " + name + " >> /v/order; sleep 1; exit " + code + "' TERM; echo trapped; while :; do sleep 0.05; done"
 		manifest := strings.Replace(busybox(name, script, volume+more), "terminationGracePeriodSeconds: 1", "terminationGracePeriodSeconds: 20", 1)
 		return strings.Replace(manifest, "    image:", "    volumeMounts: [{name: v, mountPath: /v}]\n    image:", 1)
 	}
 	s.apply(ends("system", "1", "\n  priorityClassName: system-node-critical"))
 	s.apply(ends("plain", "1", ""))
-	s.ready("system")
-	s.ready("plain")
+	s.logs("system", "trapped")
+	s.logs("plain", "trapped")
 	s.hasEvents("Starting kubelet")
 	if _, err := s.cluster.Proa(t.Context(), "node", "shutdown", "--grace", "20s", "--critical-grace", "10s"); err != nil {
 		t.Fatal(err)
@@ -125,5 +125,5 @@ func TestForbiddenSysctls(t *testing.T) {
 		t.Errorf("%s: %s", p.Status.Reason, p.Status.Message)
 	}
 	s.ready("safe")
-	s.contains(s.kubectl("logs", "safe"), "77\n")
+	s.logs("safe", "77\n")
 }

@@ -32,5 +32,5 @@ func TestWhatWorksOnlyOnProaFailsAStrictWait(t *testing.T) {
 
 	s.kubectl("delete", "namespace", s.namespace)
 	s.awaitOutput([]string{"get", "events", "-n", "default", "--field-selector=involvedObject.name=" + s.namespace},
-		[]string{"[GroupWithoutUser]", "[VolumeUpdate]"})
+		"[GroupWithoutUser]", "[VolumeUpdate]")
 }

@@ -44,15 +44,21 @@ func begin(t *testing.T) *session {
 	return s
 }
 
-// describeFailure logs what the pods of a failed test did. The likely causes come first, because CI may truncate the output.
+// describeFailure logs what the pods of a failed test did. It is brief, because CI shows only the end of the output.
 func (s *session) describeFailure() {
 	if !s.Failed() {
 		return
 	}
-	warnings, _ := s.cluster.Kubectl(context.Background(), "-n", s.namespace, "events", "--types", "Warning")
-	logs, _ := s.cluster.Kubectl(context.Background(), "-n", s.namespace, "logs", "-l", "app", "--all-containers", "--prefix", "--tail", "5")
-	pods, _ := s.cluster.Kubectl(context.Background(), "-n", s.namespace, "describe", "pods")
-	s.Log(warnings, s.cluster.LogTail("proa.log", 30), s.cluster.LogTail("keeper.log", 30), logs, pods)
+	for _, command := range []string{"events --types Warning", "get pods -o wide", "logs -l app --all-containers --prefix --tail 5"} {
+		// The test may have stopped the cluster.
+		if out, err := s.cluster.Kubectl(context.Background(), strings.Fields("-n "+s.namespace+" "+command)...); err == nil {
+			s.Logf("kubectl %s:\n%s", command, out)
+		}
+	}
+	s.Log(s.cluster.LogTail("keeper.log", 10))
+	if s.cluster == shared { // harness.PurgeAtEnd logs that of any other cluster
+		s.Log(s.cluster.LogTail("proa.log", 25))
+	}
 }
 
 func (s *session) awaitAccount() {
@@ -121,6 +127,8 @@ func (s *session) await(name, what string, is func(*v1.Pod) bool) (found *v1.Pod
 	return found
 }
 
+// ready waits for the condition Ready. Without a readiness probe, the program may not yet have printed anything, begun to
+// listen or set a trap: wait for that with logs, shows or reaches.
 func (s *session) ready(name string) *v1.Pod {
 	s.Helper()
 	return s.await(name, "is Ready", func(p *v1.Pod) bool { return condition(p, v1.PodReady) == v1.ConditionTrue })
@@ -178,23 +186,52 @@ func (s *session) contains(text string, wants ...string) {
 // describes waits until the pod's description has all the texts. Events can arrive after the status that they explain.
 func (s *session) describes(pod string, wants ...string) {
 	s.Helper()
-	s.awaitOutput([]string{"describe", "pod", pod}, wants)
+	s.awaitOutput([]string{"describe", "pod", pod}, wants...)
 }
 
 // hasEvents waits until the namespace's events have all the texts.
 func (s *session) hasEvents(wants ...string) {
 	s.Helper()
-	s.awaitOutput([]string{"get", "events"}, wants)
+	s.awaitOutput([]string{"get", "events"}, wants...)
 }
 
-func (s *session) awaitOutput(args, wants []string) {
+// logs waits until the log of a pod's only container has all the texts.
+func (s *session) logs(pod string, wants ...string) {
 	s.Helper()
-	var out string
-	waittest.Poll(patience, func() bool {
-		out = s.kubectl(args...)
+	s.awaitOutput([]string{"logs", pod}, wants...)
+}
+
+// reaches waits until a request from a pod gets a response with the text.
+func (s *session) reaches(pod, url, want string) {
+	s.Helper()
+	s.awaitOutput([]string{"exec", pod, "--", "timeout", "10", "wget", "-qO-", url}, want)
+}
+
+// awaitOutput waits until kubectl's output has all the texts, and returns it.
+func (s *session) awaitOutput(args []string, wants ...string) string {
+	s.Helper()
+	return s.repeat(args, fmt.Sprintf("has %q", wants), func(out string) bool {
 		return !slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(out, want) })
 	})
-	s.contains(out, wants...)
+}
+
+// shows waits until kubectl prints exactly the text, apart from leading and trailing white space.
+func (s *session) shows(want string, args ...string) {
+	s.Helper()
+	s.repeat(args, fmt.Sprintf("is %q", want), func(out string) bool { return strings.TrimSpace(out) == want })
+}
+
+// repeat runs a kubectl command until it succeeds with output that satisfies the condition, and returns that output.
+func (s *session) repeat(args []string, what string, is func(out string) bool) (out string) {
+	s.Helper()
+	waittest.Retry(s, patience, fmt.Sprintf("the output of kubectl %s %s", strings.Join(args, " "), what), func() (err error) {
+		out, err = s.cluster.Kubectl(s.Context(), append([]string{"-n", s.namespace}, args...)...)
+		if err == nil && !is(out) {
+			return fmt.Errorf("it is:\n%s", out)
+		}
+		return err
+	})
+	return out
 }
 
 // busybox is a manifest of one container that runs a shell script.

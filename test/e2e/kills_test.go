@@ -101,7 +101,8 @@ func (k *killing) prepare() {
 	k.gate.close()
 	init := fmt.Sprintf("\n  initContainers: [{name: i, image: \"busybox:1.28\", command: [sh, -c, %q], volumeMounts: [{name: v, mountPath: /v}]}]",
 		"echo begins >> /v/init; until test -e /v/go; do sleep 0.1; done")
-	polite := "trap 'echo ends >> /v/ending; until test -e /v/go; do sleep 0.1; done; exit 9' TERM; while :; do sleep 0.1; done"
+	polite := "trap 'echo ends >> /v/ending; until test -e /v/go; do sleep 0.1; done; exit 9' TERM; " +
+		"echo trapped; while :; do sleep 0.1; done"
 	k.apply(k.manifest("runs", "sleep 3600", "") + k.manifest("exits", "until test -e /v/exit; do sleep 0.1; done; exit 5", "") +
 		k.manifest("inits", "sleep 3600", init) + k.manifest("ending", polite, "") +
 		strings.Replace(k.manifest("pulls", "sleep 3600", ""), "busybox:1.28", k.image, 1) +
@@ -110,6 +111,7 @@ func (k *killing) prepare() {
 	for _, name := range []string{"runs", "exits", "ending", "resized"} {
 		k.before[name] = k.ready(name)
 	}
+	k.logs("ending", "trapped")
 	<-k.gate.held
 	k.until("the init container runs", func() bool { return read(k.dir, "init") != "" })
 	// Add a finalizer, so that the exit code can be read after the pod terminates.

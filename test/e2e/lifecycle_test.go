@@ -66,25 +66,27 @@ func TestPreStopHooks(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked = r.URL.Path + " " + r.Header.Get("X-Hook") }))
 	defer server.Close()
 	_, port, _ := strings.Cut(strings.TrimPrefix(server.URL, "http://"), ":")
-	script := "trap 'exit 0' TERM; while :; do sleep 0.1; done"
+	script := "trap 'exit 0' TERM; echo trapped; while :; do sleep 0.1; done"
 	hook := func(h string) string { return ", lifecycle: {preStop: {" + h + "}}" }
 	grace := func(n string) string { return "  terminationGracePeriodSeconds: " + n }
 	s.apply(probes("asks", grace("20")+"\n  hostNetwork: true", probe{"c", "", script, hook("httpGet: {host: 127.0.0.1, path: /bye, port: " + port + ", httpHeaders: [{name: X-Hook, value: 'yes'}]}")}))
-	s.apply(probes("sleeps", grace("20"), probe{"c", "", script, hook("sleep: {seconds: 2}")}))
-	s.apply(probes("long", grace("2"), probe{"c", "", "trap '' TERM; while :; do sleep 0.1; done", hook("exec: {command: [sleep, '600']}")}))
+	s.apply(probes("sleeps", grace("600"), probe{"c", "", script, hook("sleep: {seconds: 2}")}))
+	s.apply(probes("long", grace("2"), probe{"c", "", "trap '' TERM; echo trapped; sleep 3600", hook("exec: {command: [sleep, '600']}")}))
 	s.apply(probes("fails", grace("20"), probe{"c", "", script, hook("exec: {command: [sh, -c, 'echo said; exit 3']}")}))
 	for _, name := range []string{"asks", "sleeps", "long", "fails"} {
 		s.ready(name)
+		s.logs(name, "trapped")
 	}
 	s.ends("asks")
 	if asked != "/bye yes" {
 		t.Errorf("the hook asked for %q", asked)
 	}
-	if took := s.ends("sleeps"); took < 2*time.Second || took > 15*time.Second {
+	// A pod that waits for its whole grace period, or for its whole hook, exceeds the timeout of ends.
+	if took := s.ends("sleeps"); took < 2*time.Second {
 		t.Errorf("a hook that sleeps 2 s took %v", took)
 	}
 	// The grace period of 2 s, and 2 s more.
-	if took := s.ends("long"); took < 4*time.Second || took > 15*time.Second {
+	if took := s.ends("long"); took < 4*time.Second {
 		t.Errorf("a hook longer than the grace period took %v", took)
 	}
 	s.ends("fails")
@@ -101,11 +103,13 @@ metadata: {name: ordered, namespace: NAMESPACE}
 spec:
   restartPolicy: Never
   initContainers:
-  - {name: a, restartPolicy: Always, command: [sh, -c, "trap 'echo a >> /v/order; exit 0' TERM; while :; do sleep 0.1; done"], image: "busybox:1.28"}
+  - {name: a, restartPolicy: Always, image: "busybox:1.28",
+     command: [sh, -c, "trap 'echo a >> /v/order; exit 0' TERM; touch /v/a; while :; do sleep 0.1; done"]}
   - {name: once, command: [sh, -c, "echo once >> /v/order"], image: "busybox:1.28"}
-  - {name: b, restartPolicy: Always, command: [sh, -c, "trap 'sleep 1; echo b >> /v/order; exit 0' TERM; while :; do sleep 0.1; done"], image: "busybox:1.28"}
+  - {name: b, restartPolicy: Always, image: "busybox:1.28",
+     command: [sh, -c, "trap 'sleep 1; echo b >> /v/order; exit 0' TERM; touch /v/b; while :; do sleep 0.1; done"]}
   containers:
-  - {name: main, command: [sh, -c, "echo main >> /v/order"], image: "busybox:1.28"}
+  - {name: main, command: [sh, -c, "until ls /v/a /v/b; do sleep 0.1; done; echo main >> /v/order"], image: "busybox:1.28"}
 `)
 	s.apply(manifest)
 	s.apply(strings.Replace(probes("late", "  activeDeadlineSeconds: 2\n  terminationGracePeriodSeconds: 1", probe{"c", "", "sleep 3600", ""}), "  containers:", "  initContainers: [{name: i, image: \"busybox:1.28\", command: [sleep, \"3600\"]}]\n  containers:", 1))

@@ -25,7 +25,8 @@ spec:
   containers:
   - {name: nginx1, image: "nginx:1.14.2", command: [echo], args: ["$(HELLO)"], env: [{name: HELLO, value: world}]}
   - {name: nginx2, image: "nginx:1.14.2"}
-  - {name: nginx3, image: "nginx:1.14.2", command: [sh, -c, "sleep 1; exec nginx -g 'daemon off;'"]}
+  - {name: nginx3, image: "nginx:1.14.2",
+     command: [sh, -c, "until nc 127.0.0.1 80 -e true; do sleep 0.1; done; exec nginx -g 'daemon off;'"]}
 `)
 	p := s.await("nginx", "has one container left", func(p *v1.Pod) bool {
 		ended := 0
@@ -96,8 +97,8 @@ spec:
   containers:
   - name: c
     image: busybox:1.28
-    command: [sh, -c, "touch /tmp/live; sleep 3600"]
-    livenessProbe: {exec: {command: [cat, /tmp/live]}, periodSeconds: 1, failureThreshold: 1}
+    command: [sleep, "3600"]
+    livenessProbe: {exec: {command: [test, "!", -e, /tmp/dead]}, periodSeconds: 1, timeoutSeconds: 30, failureThreshold: 1}
     readinessProbe: {exec: {command: [cat, /tmp/ready]}, periodSeconds: 1}
 `)
 	s.await("probed", "has started", func(p *v1.Pod) bool {
@@ -105,7 +106,7 @@ spec:
 	})
 	s.kubectl("exec", "probed", "--", "touch", "/tmp/ready")
 	s.ready("probed")
-	s.kubectl("exec", "probed", "--", "rm", "/tmp/live")
+	s.kubectl("exec", "probed", "--", "touch", "/tmp/dead")
 	s.await("probed", "was restarted", func(p *v1.Pod) bool { return p.Status.ContainerStatuses[0].RestartCount == 1 })
 	s.describes("probed", "Liveness probe failed", "Container c failed liveness probe, will be restarted")
 }
@@ -124,7 +125,7 @@ spec:
   initContainers:
   - {name: first, image: "busybox:1.28", command: [sh, -c, "echo first >> /v/order"], volumeMounts: [{name: v, mountPath: /v}]}
   - {name: side, image: "busybox:1.28", restartPolicy: Always, command: [sh, -c, "echo side >> /v/order; sleep 3600"], volumeMounts: [{name: v, mountPath: /v}],
-     startupProbe: {exec: {command: [grep, side, /v/order]}, periodSeconds: 1}}
+     startupProbe: {exec: {command: [grep, side, /v/order]}, periodSeconds: 1, failureThreshold: 60}}
   containers:
   - {name: main, image: "busybox:1.28", command: [sh, -c, "echo main >> /v/order; cat /v/order"], volumeMounts: [{name: v, mountPath: /v}]}
 `)
@@ -164,7 +165,7 @@ spec:
 	s.kubectl("create", "configmap", "settings", "--from-literal=greeting=hello")
 	s.kubectl("create", "secret", "generic", "keys", "--from-literal=k=s3cret")
 	p := s.ready("user")
-	s.contains(s.kubectl("logs", "user"), "hello s3cret red "+p.Status.PodIP)
+	s.logs("user", "hello s3cret red "+p.Status.PodIP)
 	s.contains(s.kubectl("exec", "user", "--", "cat", "/all/labels"), `color="red"`)
 	s.contains(s.kubectl("exec", "user", "--", "cat", "/var/run/secrets/kubernetes.io/serviceaccount/namespace"), s.namespace)
 	s.kubectl("patch", "configmap", "settings", "-p", `{"data":{"greeting":"changed"}}`)
@@ -186,11 +187,11 @@ spec:
   containers:
   - name: c
     image: busybox:1.28
-    command: [sh, -c, "trap 'cat /v/log; exit 0' TERM; while :; do sleep 0.1; done"]
+    command: [sh, -c, "trap 'cat /v/log; exit 0' TERM; echo trapped; while :; do sleep 0.1; done"]
     lifecycle: {preStop: {exec: {command: [sh, -c, "echo hook first > /v/log"]}}}
     volumeMounts: [{name: v, mountPath: /v}]
 `)
-	s.ready("polite")
+	s.logs("polite", "trapped")
 	// Open the log stream before the deletion, because the pod terminates faster than a client starts.
 	follow, err := s.client.CoreV1().Pods(s.namespace).GetLogs("polite", &v1.PodLogOptions{Follow: true}).Stream(t.Context())
 	if err != nil {
@@ -230,7 +231,7 @@ spec:
 	if p.Status.PodIP != p.Status.HostIP {
 		t.Errorf("pod IP %s on host %s", p.Status.PodIP, p.Status.HostIP)
 	}
-	s.contains(s.kubectl("exec", "hostnet", "--", "wget", "-qO-", "http://127.0.0.1:"+port+"/"), "Welcome to nginx!")
+	s.reaches("hostnet", "http://127.0.0.1:"+port+"/", "Welcome to nginx!")
 	s.apply(`
 apiVersion: v1
 kind: Pod

@@ -30,12 +30,12 @@ func TestNetworkPolicies(t *testing.T) {
 	address := s.ready("web").Status.PodIP + ":8080"
 	s.ready("friend")
 	s.ready("stranger")
-	reaches := func(from string) bool {
-		_, err := s.cluster.Kubectl(t.Context(), "-n", s.namespace, "exec", from, "--", "timeout", "2", "wget", "-qO-", "http://"+address)
-		return err == nil
+	reaches := func(from, seconds string) bool {
+		_, _, code := s.piped(nil, nil, "exec", from, "--", "timeout", seconds, "wget", "-qO-", "http://"+address)
+		return code == 0
 	}
-	if !reaches("friend") || reaches("stranger") {
-		t.Errorf("friend %v, stranger %v: want only the friend to reach the web server", reaches("friend"), reaches("stranger"))
+	if friend, stranger := reaches("friend", "30"), reaches("stranger", "2"); !friend || stranger {
+		t.Errorf("friend %v, stranger %v: want only the friend to reach the web server", friend, stranger)
 	}
 	s.apply(busybox("captive", "timeout 2 wget -qO- http://"+address+" && echo connected || echo isolated; sleep 3600", ""))
 	s.ready("captive")
@@ -49,5 +49,5 @@ func TestNetworkPolicies(t *testing.T) {
 		s.contains(out, want)
 	}
 	s.kubectl("delete", "networkpolicy", "web")
-	s.until("the stranger reaches the web server", func() bool { return reaches("stranger") })
+	s.until("the stranger reaches the web server", func() bool { return reaches("stranger", "2") })
 }

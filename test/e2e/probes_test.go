@@ -103,11 +103,12 @@ func TestProbeTypes(t *testing.T) {
 	container := func(name, probes string) string {
 		return fmt.Sprintf("  - {name: %s, image: \"busybox:1.28\", command: [sleep, \"3600\"], %s}\n", name, probes)
 	}
+	const strict = ", failureThreshold: 1, initialDelaySeconds: 1, timeoutSeconds: 30"
 	tls := strings.Replace(secret.get(""), "httpGet: {", "httpGet: {scheme: HTTPS, ", 1)
 	s.apply("apiVersion: v1\nkind: Pod\nmetadata: {name: probed, namespace: NAMESPACE}\nspec:\n  hostNetwork: true\n  terminationGracePeriodSeconds: 0\n  containers:\n" +
 		container("hangs", "livenessProbe: "+hangs.get(", timeoutSeconds: 1, failureThreshold: 2")) +
 		container("flaps", "readinessProbe: "+flaps.get(", successThreshold: 2, failureThreshold: 2")) +
-		container("gated", "startupProbe: "+gate.get(", failureThreshold: 60")+", livenessProbe: "+regular.get(", failureThreshold: 1, initialDelaySeconds: 1")) +
+		container("gated", "startupProbe: "+gate.get(", failureThreshold: 60")+", livenessProbe: "+regular.get(strict)) +
 		container("secret", "readinessProbe: "+tls) +
 		container("tcp", fmt.Sprintf("readinessProbe: {tcpSocket: {port: listens}, periodSeconds: 1, failureThreshold: 1}, ports: [{name: listens, containerPort: %d}]", port(listener))) +
 		container("grpc", fmt.Sprintf("readinessProbe: {grpc: {port: %d, service: part}, periodSeconds: 1, failureThreshold: 1}", port(rpc))))

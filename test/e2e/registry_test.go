@@ -117,7 +117,13 @@ func TestRegistry(t *testing.T) {
 
 // pushFromPod has the pod "far" tag an image whose layers the registry has, and another pod run it by the same name.
 func pushFromPod(s *session, image *imagetest.Built) {
-	const script = `request() { { printf "$1 HTTP/1.0\r\n$2\r\n"; cat $3; sleep 1; } | nc -w 20 proa-registry.kube-system.svc 5000; }
+	// nc closes its side when its input ends, which would cancel the request.
+	const script = `hold() { for i in $(seq 600); do [ -s /tmp/response ] && break; sleep 0.1; done; }
+request() {
+	rm -f /tmp/response
+	{ printf "$1 HTTP/1.0\r\n$2\r\n"; cat $3; hold; } | nc -w 20 proa-registry.kube-system.svc 5000 >/tmp/response
+	cat /tmp/response
+}
 request "GET /v2/team/app/manifests/$0" "" /dev/null | sed '1,/^.$/d' >/tmp/manifest
 request "PUT /v2/team/app/manifests/built" "Content-Length: $(wc -c </tmp/manifest)\r\n$1" /tmp/manifest`
 	push := func(headers string) string {

@@ -34,7 +34,10 @@ items:
         containers:
         - name: c
           image: busybox:1.28
-          command: [sh, -c, "trap 'echo stopped >>/wal/log; exit' TERM; cat /data/row >/tmp/at-start; sleep 3600 & wait"]
+          command:
+          - sh
+          - -c
+          - trap 'echo stopped >>/wal/log; exit' TERM; cat /data/row >/tmp/new; mv /tmp/new /tmp/at-start; sleep 3600 & wait
           readinessProbe: {exec: {command: [test, -e, /tmp/at-start]}, periodSeconds: 1}
           volumeMounts: [{name: data, mountPath: /data}, {name: wal, mountPath: /wal}]
 `

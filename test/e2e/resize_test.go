@@ -109,8 +109,8 @@ func sized(p *v1.Pod) bool {
 
 func TestDeferredAndInfeasibleResizes(t *testing.T) {
 	t.Parallel()
-	s := begin(t)
-	node, err := client.CoreV1().Nodes().Get(t.Context(), s.node(), metav1.GetOptions{})
+	s := alone(t) // a pod takes nearly all of the node's CPU
+	node, err := s.client.CoreV1().Nodes().Get(t.Context(), s.node(), metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

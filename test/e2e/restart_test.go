@@ -95,6 +95,7 @@ func TestPodsRestartAfterDownAndUp(t *testing.T) {
 	s.apply(busybox("back", "echo began; sleep 3600", ""))
 	s.apply(busybox("done", "echo finished", "  restartPolicy: Never"))
 	before := s.ready("back")
+	s.logs("back", "began")
 	s.ended("done")
 	if err := s.cluster.Down(t.Context(), false); err != nil {
 		t.Fatal(err)
@@ -109,7 +110,7 @@ func TestPodsRestartAfterDownAndUp(t *testing.T) {
 	if after.UID != before.UID || after.Status.ContainerStatuses[0].RestartCount != 1 {
 		t.Errorf("after down and up: UID %s, %d restarts; want %s, 1", after.UID, after.Status.ContainerStatuses[0].RestartCount, before.UID)
 	}
-	s.contains(s.kubectl("logs", "back"), "began")
+	s.logs("back", "began")
 	// The runtime has lost the previous containers, but their logs remain.
 	s.contains(s.kubectl("logs", "back", "--previous"), "began")
 	s.contains(s.kubectl("logs", "done"), "finished")

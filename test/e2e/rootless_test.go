@@ -154,16 +154,17 @@ func TestRootlessUser(t *testing.T) {
 	u.expect("is Ready", "proa quickstart")
 	u.expect("created", "proa kubectl apply -f pods.yaml")
 	u.expect("web condition met", "proa kubectl wait --for=condition=Ready pod/client pod/web --timeout=60s")
-	u.expect("serving", "proa kubectl logs web")
+	const awaitLog = "timeout 60 sh -c 'until proa kubectl logs %s | grep %s; do sleep 0.2; done'"
+	u.expect("serving", fmt.Sprintf(awaitLog, "web", "serving"))
 	u.expect("1000", "proa kubectl exec web -- id -u")
 	for field, spec := range map[string]string{"hostUsers": `{"hostUsers": false}`, "hostPID": `{"hostPID": true}`} {
 		u.expect("run proa as root", fmt.Sprintf(`proa kubectl run %[1]s --image busybox:1 --overrides '{"spec": %[2]s}' -- sleep 999
-			for i in $(seq 50); do proa why %[1]s | grep -q 'as root' && break; sleep 0.2; done
+			for i in $(seq 300); do proa why %[1]s | grep -q 'as root' && break; sleep 0.2; done
 			proa why %[1]s; proa kubectl delete pod %[1]s --now`, strings.ToLower(field), spec))
 	}
 	byName := "proa kubectl exec client -- timeout 60 sh -c 'until wget -qO- http://web 2>/dev/null; do sleep 0.2; done'"
 	u.expect("web", byName)
-	u.expect("web", fmt.Sprint("curl -sS --max-time 10 http://127.0.0.1:", nodePort))
+	u.expect("web", fmt.Sprint("curl -sS --max-time 10 --retry 10 --retry-all-errors http://127.0.0.1:", nodePort))
 	u.expect("web", fmt.Sprint("curl -sS --max-time 10 --retry 10 --retry-all-errors http://localhost:", balancerPort))
 	host := fmt.Sprint("localhost:", registryPort)
 	registrytest.At(host).Push(t, "pushed", busybox) // as root, like the Docker daemon
@@ -179,8 +180,10 @@ func TestRootlessUser(t *testing.T) {
 	u.expect("same", "a=$("+sleeper+"); proa restart && proa down --keep-pods && proa up && [ $a = $("+sleeper+") ] && echo same")
 	u.expect("web", byName)
 	u.expect("same", "a=$("+sleeper+"); (proa settings; echo 'max-pods: 33') >proa.yaml && proa up -f proa.yaml && [ $a = $("+sleeper+") ] && echo same")
-	u.expect("condition met", `proa kubectl run slow --image busybox:1 -- sh -c 'trap "sleep 4; echo saved; exit" TERM; sleep 999 & wait'
+	u.expect("condition met", `proa kubectl run slow --image busybox:1 -- \
+		sh -c 'trap "sleep 4; echo saved; exit" TERM; echo trapped; sleep 999 & wait'
 		proa kubectl wait --for=condition=Ready pod/slow --timeout=60s`)
+	u.expect("trapped", fmt.Sprintf(awaitLog, "slow", "trapped"))
 	// One Ctrl-C, which reaches the command's whole process group, neither kills the pods nor fails the command.
 	u.expect("succeeded", `setsid proa down >down.log 2>&1 & until grep -q default/slow down.log; do sleep 0.1; kill -0 $! || exit; done
 		kill -INT -$!; wait $! && echo succeeded; cat down.log`)

@@ -57,7 +57,7 @@ func TestExternalRuntime(t *testing.T) {
 	const image = "proa.dev/quickstart:latest"
 	s.kubectl("run", "web", "--image="+image, "--image-pull-policy=Never", "--port=8080")
 	before := s.ready("web")
-	s.contains(s.kubectl("logs", "web"), "listening on :8080")
+	s.logs("web", "listening on :8080")
 	s.contains(s.kubectl("exec", "web", "--", "/quickstart", "-h"), "healthz")
 	s.contains(forwarded(s, "web", 8080), "web")
 

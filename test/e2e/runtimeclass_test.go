@@ -29,7 +29,7 @@ func TestRuntimeClass(t *testing.T) {
 	s.apply(busybox("other", "echo printed; sleep 3600", "  runtimeClassName: crun"))
 	s.apply(busybox("refused", "sleep 3600", "  runtimeClassName: nowhere"))
 	s.ready("other")
-	s.contains(s.kubectl("logs", "other"), "printed")
+	s.logs("other", "printed")
 	s.contains(s.kubectl("exec", "other", "--", "sh", "-c", "echo inside"), "inside")
 	// The OCI runtime's state directory shows which runtime runs the pod.
 	if found, err := filepath.Glob(filepath.Join(c.Data, "node/transient/bundles/state/*")); err != nil || len(found) != 1 {

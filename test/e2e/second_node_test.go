@@ -80,8 +80,9 @@ func TestSecondNode(t *testing.T) {
 	service := s.service("web").Spec.ClusterIP
 
 	// The API server proxies logs, exec, cp and port-forward to the node.
-	s.contains(s.kubectl("logs", "web"), "began")
+	s.logs("web", "began")
 	s.contains(s.kubectl("exec", "web", "--", "hostname"), "web")
+	s.reaches("web", "http://127.0.0.1:8080", "web")
 	s.contains(forwarded(s, "web", 8080), "web")
 	s.contains(s.kubectl("get", "--raw", "/api/v1/nodes/second/proxy/healthz"), "ok")
 
@@ -150,6 +151,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 	s.apply(strings.Replace(busybox("stores", "echo kept > /disk/file; "+shell, on("second", "  volumes: [{name: disk, persistentVolumeClaim: {claimName: disk}}]")),
 		"    image:", "    volumeMounts: [{name: disk, mountPath: /disk}]\n    ports: [{containerPort: 8080, hostPort: 28910}]\n    image:", 1))
 	s.ready("stores")
+	s.shows("kept", "exec", "stores", "--", "cat", "/disk/file")
 	volume := s.kubectl("get", "pvc", "disk", "-o", "jsonpath={.spec.volumeName}")
 	data, err := os.ReadFile(filepath.Join(second.Data, "storage", volume, "file"))
 	if err != nil || string(data) != "kept\n" {

@@ -26,7 +26,7 @@ func probes(name, more string, all ...probe) string {
 	return b.String()
 }
 
-// wantOutput checks a container's output, ignoring leading and trailing white space.
+// wantOutput checks the output of a container that has exited, ignoring leading and trailing white space.
 func (s *session) wantOutput(pod, container, want string) {
 	s.Helper()
 	if got := strings.TrimSpace(s.kubectl("logs", pod, "-c", container)); got != want {

@@ -24,7 +24,7 @@ func TestSessionWithKubectl(t *testing.T) {
 
 	s.contains(s.kubectl("get", "pods"), "NAME", "READY", "STATUS", "RESTARTS", "AGE", "bb     1/1     Running   0")
 	s.describes("web", "Successfully assigned", "Pulled", "Created", "Started")
-	s.contains(s.kubectl("logs", "bb"), "one\ntwo\n")
+	s.logs("bb", "one\ntwo\n")
 	s.contains(s.kubectl("logs", "bb", "--tail=1", "--timestamps"), "Z two\n")
 
 	s.contains(s.kubectl("get", "--raw", "/api/v1/nodes/"+s.node()+"/proxy/metrics/cadvisor"), `container_cpu_usage_seconds_total{container="bb",cpu="total"`, `image="busybox:1.28"`)
@@ -44,6 +44,7 @@ func TestSessionWithKubectl(t *testing.T) {
 	if data, err := os.ReadFile(local + ".back"); err != nil || string(data) != "there and back" {
 		t.Errorf("copied back %q, %v", data, err)
 	}
+	s.reaches("web", "http://127.0.0.1", "Welcome to nginx!")
 	s.contains(forwarded(s, "web", 80), "Welcome to nginx!")
 
 	s.kubectl("delete", "pod", "bb", "web", "--grace-period=1")
@@ -51,7 +52,7 @@ func TestSessionWithKubectl(t *testing.T) {
 	s.gone("web")
 }
 
-// forwarded fetches / of the pod through kubectl port-forward.
+// forwarded fetches / of the pod through kubectl port-forward. The pod must already listen.
 func forwarded(s *session, pod string, port int) string {
 	s.Helper()
 	ctx, cancel := context.WithCancel(s.Context())

@@ -53,7 +53,8 @@ spec:
   - {name: b, image: "busybox:1.28", command: [sh, -c, "` + namespaces + `"]}
 `)
 	s.ready("two")
-	a, b := strings.Fields(s.kubectl("logs", "two", "-c", "a")), strings.Fields(s.kubectl("logs", "two", "-c", "b"))
+	a := strings.Fields(s.awaitOutput([]string{"logs", "two", "-c", "a"}, "user:"))
+	b := strings.Fields(s.awaitOutput([]string{"logs", "two", "-c", "b"}, "user:"))
 	if len(a) != 6 || len(b) != 6 {
 		t.Fatalf("%q, %q", a, b)
 	}
@@ -83,7 +84,7 @@ spec:
 	s.ready("shm")
 	var out string
 	s.until("b sees what a has created", func() bool {
-		out = s.kubectl("exec", "shm", "-c", "b", "--", "sh", "-c", "cat /dev/shm/posix 2>/dev/null; ipcs -m -q; df -k /dev/shm | tail -1")
+		out = s.kubectl("exec", "shm", "-c", "b", "--", "sh", "-c", "ipcs -m -q; cat /dev/shm/posix 2>/dev/null; df -k /dev/shm | tail -1")
 		return strings.Count(out, "0x") == 2
 	})
 	s.contains(out, "hello", "4096")

@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/md5" //nolint:gosec // compares, protects nothing
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -19,7 +21,6 @@ import (
 	"sync"
 	"testing"
 
-	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 )
 
@@ -63,6 +64,7 @@ func TestExecAttachAndPortForward(t *testing.T) {
 	s := begin(t)
 	s.kubectl("run", "web", "--image=nginx:1.14.2", "--port=80")
 	s.ready("web")
+	s.reaches("web", "http://127.0.0.1", "Welcome to nginx!")
 	for name, flags := range map[string][]string{"WebSocket": nil, "SPDY": {"--server=" + s.withoutWebSockets()}} {
 		t.Run(name, func(t *testing.T) {
 			s := &session{t, s.cluster, s.client, s.namespace}
@@ -208,7 +210,7 @@ spec:
   volumes: [{name: v, configMap: {name: missing}}]
 `)
 	s.ready("multi")
-	s.until("all was said", func() bool { return strings.Contains(s.kubectl("logs", "multi", "-c", "a"), "a 3") })
+	s.awaitOutput([]string{"logs", "multi", "--all-containers"}, "sidecar says", "a 3", "ary\n")
 	for want, args := range map[string][]string{
 		"init says\n":         {"-c", "first"},
 		"sidecar says\n":      {"-c", "side"},
@@ -234,6 +236,7 @@ spec:
 	if out := s.kubectl("logs", "-l", "app=multi", "-c", "a", "--timestamps", "--tail=1"); !regexp.MustCompile(`^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z a 3\n$`).MatchString(out) {
 		t.Errorf("with a time stamp: %q", out)
 	}
+	s.waiting("waits", "ContainerCreating")
 	s.contains(s.rejected("logs", "waits"), `container "c" in pod "waits" is waiting to start: ContainerCreating`)
 	s.contains(s.rejected("logs", "multi", "-c", "a", "--previous"), `previous terminated container "a" in pod "multi" not found`)
 	s.contains(s.rejected("logs", "multi", "-c", "none"), "container none is not valid for pod multi")
@@ -248,11 +251,24 @@ kind: KubeletConfiguration
 containerLogMaxSize: 100Ki
 containerLogMonitorInterval: 3s
 `)
-	s.apply(busybox("fast", "n=0; while [ $n -lt 90 ]; do n=$((n+1)); seq $((n*1000)) $((n*1000+999)); sleep 0.1; done", "  restartPolicy: Never"))
-	s.await("fast", "has started", func(p *v1.Pod) bool {
-		return p.Status.Phase == v1.PodRunning
-	})
-	lines := strings.Split(s.kubectl("logs", "-f", "fast"), "\n")
+	const script = `echo waiting; until [ -e /tmp/go ]; do sleep 0.1; done
+n=0; while [ $n -lt 90 ]; do n=$((n+1)); seq $((n*1000)) $((n*1000+999)); sleep 0.1; done`
+	s.apply(busybox("fast", script, "  restartPolicy: Never"))
+	s.ready("fast")
+
+	// The writer begins once kubectl follows, which does not read the files of earlier rotations.
+	follow := s.cluster.KubectlCommand(t.Context(), s.namespace, "logs", "-f", "fast")
+	pipe, err := follow.StdoutPipe()
+	s.check(err)
+	s.check(follow.Start())
+	log := bufio.NewReader(pipe)
+	_, err = log.ReadString('\n')
+	s.check(err)
+	s.kubectl("exec", "fast", "--", "touch", "/tmp/go")
+	rest, err := io.ReadAll(log)
+	s.check(errors.Join(err, follow.Wait()))
+
+	lines := strings.Split(string(rest), "\n")
 	for i := range 90_000 {
 		if i >= len(lines) || lines[i] != fmt.Sprint(1000+i) {
 			t.Fatalf("line %d of %d is not %d", i, len(lines), 1000+i)

@@ -160,7 +160,7 @@ spec:
   - {name: none, configMap: {name: missing, optional: true}}
 `)
 	s.ready("uses")
-	s.contains(s.kubectl("logs", "uses"), "1 two words 1\n")
+	s.logs("uses", "1 two words 1\n")
 	look := "cat /all/one /one /some/a/b; stat -Lc %a /all/one /some/a/b /some/k; od -An -tx1 /all/binary; ls /none | wc -l; readlink /all/one"
 	if got := s.kubectl("exec", "uses", "--", "sh", "-c", look); got != "1\n1\n1\n644\n440\n400\n 00 ff\n0\n..data/one\n" {
 		t.Errorf("the pod sees %q", got)
@@ -189,7 +189,7 @@ func TestSecretsStayInMemory(t *testing.T) {
 	s.apply(strings.Replace(busybox("uses", "echo $K; sleep 3600", "  securityContext: {fsGroup: 2000, runAsUser: 1000}\n  volumes: [{name: v, secret: {secretName: keys, defaultMode: 0400}}, {name: missing, secret: {secretName: none, optional: true}}]"), "    image:",
 		"    env: [{name: K, valueFrom: {secretKeyRef: {name: keys, key: k}}}]\n    volumeMounts: [{name: v, mountPath: /v}, {name: missing, mountPath: /m}]\n    image:", 1))
 	s.ready("uses")
-	s.contains(s.kubectl("logs", "uses"), "s3cret\n")
+	s.logs("uses", "s3cret\n")
 	if got := s.kubectl("exec", "uses", "--", "sh", "-c", "cat /v/k; echo; grep ' /v ' /proc/mounts | cut -d' ' -f3,4 | cut -d, -f1; stat -Lc '%a %g' /v/k"); got != "s3cret\ntmpfs ro\n440 2000\n" {
 		t.Errorf("the pod sees %q", got)
 	}
@@ -246,7 +246,7 @@ spec:
 		"E_IP=" + p.Status.PodIP, "E_IPS=" + joined(p.Status.PodIPs, func(ip v1.PodIP) string { return ip.IP }), "E_LABEL=red", "E_MEMORY=64", "E_NAME=knows",
 		"E_NODE=" + p.Spec.NodeName, `E_NOTE=says "hi"`, "E_SPACE=" + s.namespace, "E_UID=" + string(p.UID),
 	}, "\n") + "\n"
-	if got := s.kubectl("logs", "knows"); got != want {
+	if got := s.awaitOutput([]string{"logs", "knows"}, "E_UID="); got != want {
 		t.Errorf("the pod's environment is\n%swant\n%s", got, want)
 	}
 	if got := s.kubectl("exec", "knows", "--", "sh", "-c", "cat /v/labels; echo; cat /v/cpu; stat -Lc ' %a' /v/cpu; grep ^note /v/annotations"); got != "app=\"x\"\ncolor=\"red\"\n150 400\nnote=\"says \\\"hi\\\"\"\n" {
@@ -305,7 +305,7 @@ func TestServiceAccountTokensAndProjectedVolumes(t *testing.T) {
 	}
 	claims := decode(t, out[4])
 	s.contains(claims, `"aud":["vault"]`, `"sub":"system:serviceaccount:`+s.namespace+`:robot"`, `"pod":{"name":"robot"`, `"node":{"name":"`+s.node()+`"`)
-	s.wantOutput("none", "c", "0")
+	s.shows("0", "logs", "none")
 	for path, good := range map[string]bool{account + "/token": true, "/v/token": false} {
 		config, err := s.cluster.Config()
 		if err != nil {

@@ -240,6 +240,7 @@ func (w *whyCorpus) checkArguments() {
 func (w *whyCorpus) checkRestrictedUser() {
 	for _, namespace := range []string{"no-secret", "healthy-web"} {
 		w.kubectl("create", "rolebinding", "viewer", "--clusterrole=view", "--user=viewer", "-n", namespace)
+		w.shows("yes", "auth", "can-i", "list", "pods", "--as=viewer", "-n", namespace)
 	}
 	config, err := clientcmd.LoadFromFile(filepath.Join(w.cluster.Data, "kubeconfig"))
 	w.check(err)
