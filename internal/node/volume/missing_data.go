@@ -59,6 +59,7 @@ func (p *Provisioner) checkData(ctx context.Context, claim *v1.PersistentVolumeC
 		missingdata.Release(changed)
 	case !held && !present && claim.Status.Phase == v1.ClaimBound && !p.matchesOtherNodes(volume):
 		missingdata.Hold(changed, "node "+p.Node+" does not have its data: it was lost, or was not in the backup")
+		changed.Status = claim.Status // the phase is the binder's, and admission rejects a node that changes it
 	default:
 		return nil
 	}
