@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -34,6 +36,29 @@ func removeWith(w walker, dir string) error {
 		return fmt.Errorf("remove %s: %w", dir, err)
 	}
 	return nil
+}
+
+// A goroutine of unlinkFiles takes at least minUnlinks names, and there are at most maxUnlinkers.
+const minUnlinks, maxUnlinkers = 8, 8
+
+// unlinkFiles removes the files among many names concurrently, because each removal can wait for the disk. It returns the
+// names that remain, for whatever reason.
+func unlinkFiles(dir int, names []string) []string {
+	if len(names) < 2*minUnlinks {
+		return names
+	}
+	var unlinkers sync.WaitGroup
+	for part := range slices.Chunk(names, max(minUnlinks, len(names)/maxUnlinkers+1)) {
+		unlinkers.Go(func() {
+			for i, name := range part {
+				if unix.Unlinkat(dir, name, 0) == nil {
+					part[i] = ""
+				}
+			}
+		})
+	}
+	unlinkers.Wait()
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 func unlink(e entry) error {

@@ -163,6 +163,9 @@ func (w *walker) descend(ctx context.Context, name string) {
 	w.stack = append(w.stack, level{name: name, dir: dir})
 	for ctx.Err() == nil {
 		names, err := dir.Readdirnames(readBatch)
+		if w.removes {
+			names = unlinkFiles(int(dir.Fd()), names)
+		}
 		for _, name := range names {
 			w.add(name)
 		}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -137,5 +138,27 @@ func TestAnUnreadableEmptyDirectoryIsRemoved(t *testing.T) {
 	must(t, os.Mkdir(filepath.Join(root, "work"), 0))
 	if err := Purge(root); err != nil || exists(root) {
 		t.Errorf("the tree remains: %v", err)
+	}
+}
+
+// Needs root.
+func TestALargeDirectoryIsRemovedUpToItsMounts(t *testing.T) {
+	hosttest.NeedRoot(t)
+	root, outside := t.TempDir(), filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(outside, []byte("kept"), 0o600))
+	for i := range 100 {
+		name := filepath.Join(root, strconv.Itoa(i))
+		must(t, os.WriteFile(name, nil, 0o600))
+		must(t, os.Symlink(filepath.Dir(outside), name+".link"))
+		must(t, os.MkdirAll(name+".d/below", 0o700))
+	}
+	point := filepath.Join(root, "50")
+	must(t, unix.Mount(outside, point, "", unix.MS_BIND, ""))
+	defer func() { must(t, unix.Unmount(point, unix.MNT_DETACH)) }()
+
+	err := Remove(root)
+	left, _ := os.ReadDir(root)
+	if data, _ := os.ReadFile(point); !errors.Is(err, unix.EXDEV) || len(left) != 1 || string(data) != "kept" || !exists(outside) {
+		t.Errorf("got %v with %v left, and %q in the mounted file; want EXDEV, and that file alone", err, left, data)
 	}
 }

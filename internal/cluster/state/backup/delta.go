@@ -223,6 +223,7 @@ func patch(file *os.File, header *tar.Header, content io.Reader) error {
 				return err
 			}
 		}
+		startWriteback(file, part)
 	}
 	return nil
 }

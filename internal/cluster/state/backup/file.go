@@ -60,6 +60,11 @@ func WriteFile(path string, reserve Reserve, write func(io.Writer) error, recipi
 	return written.size, SyncDir(filepath.Dir(path))
 }
 
+// startWriteback shortens the final fsync of a file, which reports any error.
+func startWriteback(file *os.File, written extent) {
+	_ = unix.SyncFileRange(int(file.Fd()), written.at, written.size, unix.SYNC_FILE_RANGE_WRITE)
+}
+
 // readBack appends to a file, and passes on what the file then has.
 type readBack struct {
 	file        *os.File
@@ -72,8 +77,7 @@ func (r *readBack) Write(p []byte) (int, error) {
 	if n, err := r.guarded.Write(p); err != nil {
 		return n, err
 	}
-	// Starting the writeback now shortens the final fsync.
-	_ = unix.SyncFileRange(int(r.file.Fd()), r.size, int64(len(p)), unix.SYNC_FILE_RANGE_WRITE)
+	startWriteback(r.file, extent{r.size, int64(len(p))})
 
 	r.buffer = slices.Grow(r.buffer[:0], len(p))[:len(p)]
 	if _, err := r.file.ReadAt(r.buffer, r.size); err != nil {
