@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/state/backup"
+	"github.com/proa-project/proa/internal/sys/memory"
 	"github.com/proa-project/proa/internal/cluster/state/backup/restic"
 )
 
@@ -18,6 +19,7 @@ func (s Schedule) attempt(ctx context.Context, r *record) error {
 	if len(s.Settings.Recipients) == 0 {
 		return s.attemptLocally(ctx, r)
 	}
+	defer memory.Conserve()()
 	store, err := s.Open()
 	if err != nil {
 		return err

@@ -258,11 +258,7 @@ func (r *receiver) addChunks(content io.Reader) error {
 			return fmt.Errorf("%w: a chunk has %d bytes", ErrCorrupt, size)
 		}
 
-		data := make([]byte, size)
-		if _, err := io.ReadFull(content, data); err != nil {
-			return unexpected(err)
-		}
-		if err := r.writer.Add(id, data); err != nil {
+		if err := r.writer.Add(id, int(size), content); err != nil {
 			return err
 		}
 		granted.add(id)

@@ -143,7 +143,7 @@ func (s *site) save(r *Repository, seeds ...int) error {
 	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		data, dir := chunkOf(seed), w.NewTree()
 		file := Node{Name: "file", Type: File, Mode: 0o600, Size: int64(len(data)), Content: []ID{Hash(data)}}
-		err := errors.Join(w.Add(Hash(data), data), dir.Add(file))
+		err := errors.Join(w.Add(Hash(data), len(data), bytes.NewReader(data)), dir.Add(file))
 		id, saveErr := dir.Save()
 		entry := Node{Name: fmt.Sprintf("%03d", seed), Type: Dir, Mode: fs.ModeDir | 0o700, Subtree: id}
 		if err := errors.Join(err, saveErr, root.Add(entry)); err != nil {
@@ -448,7 +448,7 @@ func TestChunkMustHaveItsHash(t *testing.T) {
 	s.must(s.save(s.open(), 1))
 	w := s.open().NewWriter(t.Context())
 	defer w.Close()
-	if err := errors.Join(w.Add(Hash(chunkOf(1)), chunkOf(2)), w.Flush()); err == nil {
+	if err := errors.Join(w.Add(Hash(chunkOf(1)), len(chunkOf(2)), bytes.NewReader(chunkOf(2))), w.Flush()); err == nil {
 		t.Error("other data is accepted for a known chunk")
 	}
 }

@@ -1,8 +1,11 @@
 package restic
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/bits"
 	"slices"
 	"sync"
@@ -71,10 +74,20 @@ func (w *Writer) reserve(k kind, id ID, size int) bool {
 
 var scratch = sync.Pool{New: func() any { return new([]byte) }}
 
-// Add stores a chunk, unless the repository has it. It takes ownership of data. If id is not its hash, Flush fails.
-func (w *Writer) Add(id ID, data []byte) error {
-	isNew := w.reserve(dataBlob, id, len(data))
+// Add reads a chunk and stores it, unless the repository has it. If id is not its hash, Flush fails.
+func (w *Writer) Add(id ID, size int, content io.Reader) error {
+	held := scratch.Get().(*[]byte)
+	*held = slices.Grow((*held)[:0], size)
+	data := (*held)[:size]
+	if _, err := io.ReadFull(content, data); errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	} else if err != nil {
+		return err
+	}
+
+	isNew := w.reserve(dataBlob, id, size)
 	return w.inBackground(func() error {
+		defer scratch.Put(held)
 		if Hash(data) != id || len(data) == 0 {
 			return fmt.Errorf("chunk %s does not have that hash", id)
 		}
@@ -184,7 +197,7 @@ func (w *Writer) AppendZeros(content []ID, size int64) ([]ID, error) {
 		}
 
 		if _, known := w.Size(id); !known {
-			if err := w.Add(id, make([]byte, length)); err != nil {
+			if err := w.Add(id, int(length), bytes.NewReader(make([]byte, length))); err != nil {
 				return nil, err
 			}
 		}
