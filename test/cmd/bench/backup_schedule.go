@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // changeDatabase rewrites another 1 % of the rows of databaseScript in each round.
@@ -52,11 +54,14 @@ func (b *bench) schedules(ctx context.Context) ([]Result, error) {
 			}
 			results = append(results, temporary)
 		}
-		restore, err := v.compareScheduledRestores(ctx)
-		if err != nil {
-			return results, err
+		for _, compare := range []func(context.Context) (Result, error){v.compareClaimRestores, v.compareScheduledRestores} {
+			restore, err := compare(ctx)
+			if err != nil {
+				return results, err
+			}
+			results = append(results, restore.within(1))
 		}
-		return append(results, restore.within(1)), nil
+		return results, nil
 	})
 }
 
@@ -108,6 +113,7 @@ func (v benchVolume) ownSeries(ctx context.Context, rounds int) (series []backup
 	if err != nil {
 		return nil, err
 	}
+	unix.Sync() // as before each of restic's backups
 	idle := usageOf(status.PID)
 	if err := cmp.Or(os.Mkdir(v.target(), 0o700), v.schedule(ctx, 24*time.Hour)); err != nil {
 		return nil, err
@@ -128,6 +134,7 @@ func (v benchVolume) ownSeries(ctx context.Context, rounds int) (series []backup
 		if err := v.change(ctx, v.volume, round); err != nil {
 			return nil, err
 		}
+		unix.Sync()
 		if round == 0 { // the first backup may take longer than an interval
 			if err := v.schedule(ctx, max(scheduleInterval, time.Since(watcher.last).Round(time.Second)+5*time.Second)); err != nil {
 				return nil, err
@@ -199,6 +206,18 @@ func (v benchVolume) measureTemporary(ctx context.Context) (Result, error) {
 	goal := float64(sizeOfTree(v.volume)) / mebibyte / 10
 	return atMost("temporary disk space for "+v.name+" that is busy", usage.temporary, "MiB", goal),
 		errors.Join(err, offErr, os.Remove(filepath.Join(v.volume, "busy")))
+}
+
+// compareClaimRestores restores copies of the claim into the running cluster.
+func (v benchVolume) compareClaimRestores(ctx context.Context) (Result, error) {
+	var copies int
+	restore := func(ctx context.Context) error {
+		copies++
+		_, err := v.cluster.Proa(ctx, "restore", v.target(), "--claim", "default/data", "--as", fmt.Sprint("copy-", copies))
+		return err
+	}
+	return race(ctx, "restore of one claim with "+v.name, raceRounds,
+		entrant{run: restore}, entrant{name: "restic", run: restoreElsewhere(resticIn(v.repository()), v.dir)})
 }
 
 // compareScheduledRestores stops the cluster.

@@ -71,7 +71,7 @@ func kubernetesResults(own, other samples) []Result {
 		return f
 	}
 	results := []Result{
-		row(startRow, "s", 1), row(podRow, "ms", 1), row(burstRow, "s", 8), row(memoryRow, "MiB", 1), row(namespacesRow, "s", 10),
+		row(startRow, "s", 1), row(podRow, "ms", 1), row(burstRow, "s", 12), row(memoryRow, "MiB", 1), row(namespacesRow, "s", 10),
 	}
 
 	sum := Result{Name: fmt.Sprintf("these %d e2e steps together", len(waitSteps)), Unit: "s", Part: "kubernetes", Peer: kubernetesPeer}

@@ -122,16 +122,13 @@ const settle = 15 * time.Second
 func (b *bench) memory(context.Context) ([]Result, error) {
 	time.Sleep(settle)
 	total, by := b.pss()
-	results := []Result{atMost("idle memory, all processes (PSS)", total, "MiB", 80)}
-	for _, name := range []string{"proa", "keeper", "pause"} {
-		s := by[name]
-		results = append(results, partOf(Result{Name: name, Value: s.all, Unit: "MiB"}))
-		if name == "proa" {
-			results = append(results, partOf(Result{Name: "proa, anonymous", Value: s.anonymous, Unit: "MiB"}),
-				partOf(Result{Name: "proa, file-backed", Value: s.file, Unit: "MiB"}))
-		}
-	}
-	return results, nil
+	return []Result{
+		atMost(memoryRow, total, "MiB", 80),
+		{Name: "idle memory of the server (PSS)", Value: by["proa"].all, Unit: "MiB"},
+		partOf(Result{Name: "anonymous", Value: by["proa"].anonymous, Unit: "MiB"}),
+		partOf(Result{Name: "file-backed", Value: by["proa"].file, Unit: "MiB"}),
+		{Name: "idle memory of the keeper (PSS)", Value: by["keeper"].all, Unit: "MiB"},
+	}, nil
 }
 
 // memoryPerPod measures the memory per pod against a node without pods, shortly after all are Ready. It excludes the

@@ -294,7 +294,7 @@ func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Resu
 		return nil, err
 	}
 	return []Result{
-		atMost("cold start to node Ready", quantile(empty, 0.5)/1000, "s", 0.3),
+		atMost(startRow, quantile(empty, 0.5)/1000, "s", 0.3),
 		atMost("restart to node Ready", quantile(warm, 0.5)/1000, "s", 0.3),
 	}, nil
 }

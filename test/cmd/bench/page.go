@@ -34,6 +34,7 @@ func (r Report) update(results string) string {
 	if origin := fmt.Sprintf("\nMeasured at commit %s, on %s.\n", r.Commit, r.Machine); !strings.HasPrefix(results, origin) {
 		results = origin
 	}
+	r.Results = slices.DeleteFunc(slices.Clone(r.Results), isRepeated)
 	for _, s := range r.sections() {
 		heading := "\n## " + s.title + "\n"
 		before, rest, _ := strings.Cut(results, heading)
@@ -43,6 +44,11 @@ func (r Report) update(results string) string {
 		}
 	}
 	return results
+}
+
+// isRepeated reports whether the comparison with Kubernetes has the same figure. The page has one row for each.
+func isRepeated(f Result) bool {
+	return f.Peer == "" && slices.Contains([]string{startRow, podRow, memoryRow, rateRow(burstPods)}, f.Name)
 }
 
 func (s section) table() string {

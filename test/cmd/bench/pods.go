@@ -176,7 +176,7 @@ func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Result, error) {
 	spent := b.cpu().since(before)
 	each := func(d time.Duration) float64 { return d.Seconds() * 1000 / float64(rounds) }
 	return []Result{
-		atMost("create → Ready, p50", quantile(took, 0.5), "ms", 20),
+		atMost(podRow, quantile(took, 0.5), "ms", 20),
 		atMost("create → Ready, p99", quantile(took, 0.99), "ms", 50),
 		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 40),
 		partOf(Result{Name: "server", Value: each(spent.server), Unit: "ms"}),
@@ -229,6 +229,8 @@ func (b *bench) runPods(ctx context.Context, n int) (names []string, last time.T
 	return names, last, err
 }
 
+func rateRow(pods int) string { return fmt.Sprintf("pods/s in a burst of %d", pods) }
+
 func (b *bench) burst(ctx context.Context, n int) (Result, error) {
 	began := time.Now()
 	names, last, err := b.runPods(ctx, n)
@@ -239,7 +241,7 @@ func (b *bench) burst(ctx context.Context, n int) (Result, error) {
 	if _, err := b.delete(ctx, names...); err != nil {
 		return Result{}, err
 	}
-	f := Result{Name: fmt.Sprintf("pods/s in a burst of %d", n), Value: rate, Unit: "1/s"}
+	f := Result{Name: rateRow(n), Value: rate, Unit: "1/s"}
 	if n == 100 {
 		f = atLeast(f.Name, rate, "1/s", 80)
 	}

@@ -22,7 +22,10 @@ func TestThePageHasOneCommit(t *testing.T) {
 			{Name: "a pod", Part: "containerd", Value: 40, Peer: "containerd", PeerValue: 80, Unit: "ms"},
 			{Name: "a backup", Part: "backup", Value: 1, Peer: "restic", PeerValue: 4, Unit: "s"},
 		}},
-		{Commit: "new", nodes: 50, Results: []Result{{Name: "start"}, {Name: "large", Part: "scale"}}},
+		{Commit: "new", nodes: 50, Results: []Result{
+			{Name: "start"}, {Name: "large", Part: "scale"},
+			{Name: podRow, Part: "pods"}, {Name: podRow, Part: "kubernetes", Value: 20, Peer: kubernetesPeer, PeerValue: 1000},
+		}},
 	} {
 		if err := r.writePage(path); err != nil {
 			t.Fatal(err)
@@ -32,7 +35,7 @@ func TestThePageHasOneCommit(t *testing.T) {
 	for text, want := range map[string]int{
 		"Measured at commit": 1, "commit new": 1, "| outdated |": 0, "| replaced |": 0, "| start |": 1, "| small |": 1, "## 50 simulated nodes": 1,
 		"| a pod |": 1, "| a pod | 40 ms | containerd: 80 ms | 0.5 |": 1, "| a backup | 1 s | restic: 4 s | 0.25 |": 1,
-		"# Benchmarks\n": 1, "## Running the benchmarks": 1,
+		"| " + podRow: 1, "# Benchmarks\n": 1, "## Running the benchmarks": 1,
 	} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, page)
