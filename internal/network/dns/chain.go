@@ -16,7 +16,7 @@ type query struct {
 	dns.Question
 	flags
 	tcp     bool // whether the client used TCP
-	noWait  bool // fail with errMustWait instead of asking an upstream server
+	noWait  bool // fail with errMustWait instead of waiting
 	aliases int  // number of ExternalName Services that led to this question
 }
 

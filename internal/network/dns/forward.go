@@ -61,6 +61,9 @@ func (s *Server) withForward(config corefile.Forward, next handler) handler {
 	}
 	f.Policy = cmp.Or(f.Policy, "random")
 	return func(ctx context.Context, q query) (*dns.Msg, error) {
+		if q.noWait { // even a node's name takes files or another process to resolve
+			return nil, errMustWait
+		}
 		switch node := s.answerForNode(q); {
 		case !f.From.Contain(q.Name) || f.Except.Contain(q.Name) && !slices.Contains(f.From, dns.CanonicalName(q.Name)):
 			return next(ctx, q)
@@ -68,8 +71,6 @@ func (s *Server) withForward(config corefile.Forward, next handler) handler {
 			return node, nil
 		case toNode && isSingleLabel(q.Question) && !f.node.knowContainers(time.Now()):
 			return withRcode(dns.RcodeNameError), nil
-		case q.noWait:
-			return nil, errMustWait
 		}
 		return f.resolve(ctx, q)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// errMustWait is the result of a query with noWait that only an upstream server can answer.
-var errMustWait = errors.New("the answer requires an upstream query")
+// errMustWait is the result of a query with noWait that reaches a forward plugin, or finds maxLookups in progress.
+var errMustWait = errors.New("the answer is not available at once")
 
 const (
 	// slowAnswer is how long an answer may hold up the queries behind it, as that for a large headless Service does.
@@ -21,8 +21,8 @@ const (
 )
 
 // inlineConn answers UDP queries on the goroutine that reads them. The library starts a goroutine for each query, and
-// waking a thread for it costs more than most answers. The library still gets every packet that is invalid or needs an
-// upstream server, and those that follow a slow answer.
+// waking a thread for it costs more than most answers. The library still gets every packet that is invalid or has to
+// wait, and those that follow a slow answer.
 type inlineConn struct {
 	*net.UDPConn
 	// respond returns nil if the library must handle the query.

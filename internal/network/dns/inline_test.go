@@ -121,6 +121,38 @@ func TestAWaitingQueryHoldsUpNoOther(t *testing.T) {
 	}
 }
 
+func TestTheReaderWaitsForNoLookup(t *testing.T) {
+	zone := testZone(t)
+	for name, want := range map[string]string{"web.default.svc.cluster.local.": "10.43.7.7", HostName + ".": "192.0.2.1"} {
+		s := newServer(Settings{Domain: zone.Domain, ClusterRanges: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}},
+			zone.Catalog, slog.New(slog.DiscardHandler))
+		check(t, s.load(corefile.Default(zone.Domain)))
+		check(t, s.lookups.Acquire(t.Context(), maxLookups))
+		release := make(chan struct{})
+		s.nodeAddrs = func(string) []netip.Addr {
+			<-release
+			return []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+		}
+		handler := func(w dns.ResponseWriter, q *dns.Msg) { s.serve(t.Context(), w, q) }
+		client := serveUDP(t, handler, func(c *net.UDPConn) net.PacketConn { return s.newInlineConn(t.Context(), c) })
+
+		_, err := client.Write(packQuery(t, name, dns.TypeA, false))
+		check(t, err)
+		var first dns.Msg
+		check(t, first.Unpack(roundTrip(t, client, packQuery(t, "a.example.", dns.TypeAXFR, false))))
+		if first.Rcode != dns.RcodeRefused {
+			t.Errorf("while %s waits, the next query gets\n%s\nwant REFUSED", name, &first)
+		}
+
+		close(release)
+		s.lookups.Release(maxLookups)
+		second, err := (&dns.Conn{Conn: client}).ReadMsg()
+		if check(t, err); !slices.Equal(addressesIn(second), []string{want}) {
+			t.Errorf("%s: got\n%s\nwant %s", name, second, want)
+		}
+	}
+}
+
 func TestTheLibraryTakesOverAfterASlowAnswer(t *testing.T) {
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	check(t, err)

@@ -18,7 +18,10 @@ func (s *Server) withKubernetes(k *corefile.Kubernetes, all blocks, next handler
 			return next(ctx, q)
 		}
 		zone := s.zoneFor(k, matched)
-		found, inCluster := s.lookup(ctx, zone, q.Question)
+		found, inCluster, err := s.lookup(ctx, zone, q)
+		if err != nil {
+			return nil, err
+		}
 		if !inCluster {
 			found.Rcode = dns.RcodeNameError
 		}
@@ -53,8 +56,13 @@ func (s *Server) zoneFor(k *corefile.Kubernetes, matched string) *Zone {
 	return &zone
 }
 
-func (s *Server) lookup(ctx context.Context, zone *Zone, q dns.Question) (found Answer, inCluster bool) {
-	_ = s.lookups.Acquire(context.WithoutCancel(ctx), 1) // a stopping server finishes the queries that it has read
+func (s *Server) lookup(ctx context.Context, zone *Zone, q query) (found Answer, inCluster bool, err error) {
+	if !q.noWait {
+		_ = s.lookups.Acquire(context.WithoutCancel(ctx), 1) // a stopping server finishes the queries that it has read
+	} else if !s.lookups.TryAcquire(1) {
+		return Answer{}, false, errMustWait
+	}
 	defer s.lookups.Release(1)
-	return zone.Resolve(q)
+	found, inCluster = zone.Resolve(q.Question)
+	return found, inCluster, nil
 }

@@ -220,7 +220,7 @@ type peer interface {
 	RemoteAddr() net.Addr
 }
 
-// respond returns the response to a query. If noWait is set and that needs an upstream server, it returns nil, and
+// respond returns the response to a query. If noWait is set and the query has to wait, it returns nil, and
 // neither logs nor reports the query.
 func (s *Server) respond(ctx context.Context, w peer, q *dns.Msg, noWait bool) *dns.Msg {
 	answer := new(dns.Msg).SetRcode(q, dns.RcodeRefused)
