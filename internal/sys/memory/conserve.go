@@ -16,7 +16,7 @@ var collector struct {
 }
 
 // Conserve collects garbage early until end is called, for background work that nobody waits for and whose peak memory
-// competes with the pods. It does nothing if the heap is already large, because collections then cost too much CPU time.
+// competes with the pods. It does nothing while the heap is large, because collections then cost too much CPU time.
 func Conserve() (end func()) {
 	if _, live := readHeap(); live >= DefaultPolicy().LargeHeap {
 		return func() {}
@@ -36,12 +36,13 @@ func Conserve() (end func()) {
 	}
 }
 
-// setUsualPercent sets GOGC, at once or when the last Conserve ends.
-func setUsualPercent(percent int) {
+// setUsualPercent sets GOGC: at once if the heap is large, and otherwise when no Conserve is left.
+func setUsualPercent(percent int, isLarge bool) {
 	collector.Lock()
 	defer collector.Unlock()
 	collector.usual = percent
-	if collector.conserving == 0 {
-		debug.SetGCPercent(percent)
+	if collector.conserving > 0 && !isLarge {
+		percent = conservingPercent
 	}
+	debug.SetGCPercent(percent)
 }
