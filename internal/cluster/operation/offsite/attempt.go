@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/state/backup"
-	"github.com/proa-project/proa/internal/sys/memory"
 	"github.com/proa-project/proa/internal/cluster/state/backup/restic"
+	"github.com/proa-project/proa/internal/sys/memory"
 )
 
 // attempt stores one backup, and only then deletes others. It ends the running attempt of r, unless it returns an error.
