@@ -25,7 +25,7 @@ func (c *Cluster) PlanResize(r PodRequest, budgets []*policyv1.PodDisruptionBudg
 		return ResizePlan{}
 	}
 	if policy := own.node.object.Spec.PodPreemptionPolicy; policy != nil && len(policy.DisableResizePreemption) > 0 {
-		return c.resizeRejected([]Reason{{Text: "node had resize preemption disabled"}}, "")
+		return resizeRejected([]Reason{{Text: "node had resize preemption disabled"}}, "")
 	}
 
 	r.info = own.podInfo
@@ -37,33 +37,41 @@ func (c *Cluster) PlanResize(r PodRequest, budgets []*policyv1.PodDisruptionBudg
 	case len(reasons) == 0:
 		return ResizePlan{Fits: true}
 	case !r.profile().PostFilters["DefaultPreemption"]:
-		return c.resizeRejected(reasons, "")
+		return resizeRejected(reasons, "")
 	case ptr.Deref(own.Spec.PreemptionPolicy, "") == v1.PreemptNever:
-		return c.resizeRejected(reasons, "not eligible due to preemptionPolicy=Never.")
+		return resizeRejected(reasons, "not eligible due to preemptionPolicy=Never.")
 	case waiting.awaitsVictims():
-		return c.resizeRejected(reasons, "not eligible due to a terminating pod on the assigned node.")
+		return resizeRejected(reasons, "not eligible due to a terminating pod on the assigned node.")
 	}
 
-	found, _ := p.selectVictims(n, budgets)
+	found, remaining := p.selectVictims(n, budgets)
 	if found == nil {
-		return c.resizeRejected(reasons, "No preemption victims found for pod resize.")
+		if slices.Equal(remaining, reasonNoVictims) {
+			remaining = []Reason{{Text: "No preemption victims found for pod resize"}}
+		}
+		return resizeRejected(reasons, assignedNodeMessage(remaining))
 	}
 	outcome := fmt.Sprintf("found potential victims for pod resize on node %s, preempting %d victims", n.name, len(found.Victims))
-	plan := c.resizeRejected(reasons, outcome)
+	plan := resizeRejected(reasons, outcome)
 	plan.Preemption = found
 	return plan
 }
 
-func (c *Cluster) resizeRejected(reasons []Reason, preemption string) ResizePlan {
-	counts := map[string]int{}
-	for _, r := range reasons {
-		counts[r.Text] = 1
-	}
-	message := availableMessage(len(c.existingNodes()), counts)
+func resizeRejected(reasons []Reason, preemption string) ResizePlan {
+	message := assignedNodeMessage(reasons)
 	if preemption != "" {
 		message += " preemption: " + preemption
 	}
 	return ResizePlan{Message: message}
+}
+
+// assignedNodeMessage counts one node, because a running pod cannot use the others.
+func assignedNodeMessage(reasons []Reason) string {
+	counts := map[string]int{}
+	for _, r := range reasons {
+		counts[r.Text] = 1
+	}
+	return availableMessage(1, counts)
 }
 
 func filterResize(p *placement, n *node) []Reason {

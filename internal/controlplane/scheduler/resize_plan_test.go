@@ -21,6 +21,10 @@ func growingFrom(cpu string) func(*v1.Pod) {
 }
 
 func TestPlanResize(t *testing.T) {
+	const (
+		noRoom    = "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: "
+		noVictims = noRoom + "1 No preemption victims found for pod resize."
+	)
 	low, lower := makePod("low", "1", priority(2)), makePod("lower", "1", priority(1))
 	leaving := makePod("leaving", "2", func(p *v1.Pod) {
 		p.DeletionTimestamp = &metav1.Time{}
@@ -34,8 +38,8 @@ func TestPlanResize(t *testing.T) {
 	}{
 		"room":                       {others: []*v1.Pod{low}, want: "fits"},
 		"the least important leaves": {others: []*v1.Pod{low, lower}, want: "victims: lower."},
-		"equal priority":             {others: []*v1.Pod{makePod("peer", "2", priority(5))}, want: "No preemption victims"},
-		"too little to gain":         {others: []*v1.Pod{makePod("peer", "2", priority(5)), low}, want: "No preemption victims"},
+		"equal priority":             {others: []*v1.Pod{makePod("peer", "2", priority(5))}, want: noVictims},
+		"too little to gain":         {others: []*v1.Pod{makePod("peer", "2", priority(5)), low}, want: noRoom + "1 Insufficient cpu."},
 		"another's wish is no use":   {others: []*v1.Pod{makePod("waiting", "3", growingFrom("1"))}, want: "fits"},
 		"never":                      {others: []*v1.Pod{low, lower}, policy: v1.PreemptNever, want: "preemptionPolicy=Never"},
 		"disabled":                   {others: []*v1.Pod{low, lower}, disabledBy: []string{"admin"}, want: "resize preemption disabled"},
