@@ -5,6 +5,8 @@
 //	Mount:    [attached] ─▶ NodeStageVolume (once per node) ─▶ NodePublishVolume (once per pod)
 //	Unmount:  NodeUnpublishVolume ─▶ NodeUnstageVolume, when no pod of the node has the volume anymore
 //
+// KeepReported gives a Node that was deleted and registered again its drivers, its CSINode and its volumes in use.
+//
 // The only persistent state is the record files (vol_data.json). A volume stays staged as long as any pod directory
 // contains a record for it.
 package csi

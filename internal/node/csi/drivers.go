@@ -3,7 +3,9 @@ package csi
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -81,6 +83,13 @@ func (s *drivers) get(name string) (*driver, error) {
 		return d, nil
 	}
 	return nil, fmt.Errorf("driver name %s not found in the list of registered CSI drivers", name)
+}
+
+// names returns the names of the registered drivers, sorted.
+func (s *drivers) names() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.known))
 }
 
 // add registers a driver, replacing any with the same name: during an upgrade, the old and new instances overlap.

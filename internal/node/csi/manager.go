@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -53,8 +52,9 @@ type Manager struct {
 	drivers   drivers
 	fileLabel func() (string, error) // sepolicy.FileLabel, except in tests
 
-	reporting sync.Mutex
-	reported  []v1.UniqueVolumeName // volumesInUse as last written to the Node; nil before the first write
+	reporting   sync.Mutex             // serializes the writes of the Node's volumesInUse
+	driverLocks blocking.Locks[string] // by driver name; keeps KeepReported from reporting a driver that has just left
+	stale       chan struct{}          // wakes KeepReported
 
 	// locks prevents unstaging a volume for one pod while it is being published for another.
 	locks blocking.Locks[volumeID]
@@ -69,7 +69,7 @@ func New(c Config) (*Manager, error) {
 		return nil, errors.New("CSI: Node, Plugins, Pods, Client, Events and FailPod are required")
 	}
 	c.Log = cmp.Or(c.Log, slog.Default())
-	return &Manager{cfg: c, fileLabel: sepolicy.FileLabel, staged: map[volumeID]bool{}}, nil
+	return &Manager{cfg: c, fileLabel: sepolicy.FileLabel, staged: map[volumeID]bool{}, stale: make(chan struct{}, 1)}, nil
 }
 
 // users returns the records of the pods that use the volume, by the directory in which it is published.

@@ -132,12 +132,18 @@ func awaitPublished(ctx context.Context, path string, block bool) error {
 // saveRecord writes the volume's metadata file (vol_data.json). It must be called before any driver call for the volume.
 func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, labels labelling, attached bool) error {
 	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode()), Block: v.block(), labelling: labels}
-	if v.Persistent == nil || !attached {
-		return writeRecord(dir, r)
+	if v.Persistent != nil && attached {
+		r.Attachment = attachmentName(r.Handle, r.Driver, r.Node)
 	}
-	r.Attachment = attachmentName(r.Handle, r.Driver, r.Node)
+
+	// An earlier attempt may have listed the volume as in use before a new CSIDriver object waived the attachment.
+	before, unreadable := readRecord(dir)
+	wasListed := unreadable != nil || before != nil && before.Attachment != ""
 	if err := writeRecord(dir, r); err != nil {
 		return err
+	}
+	if r.Attachment == "" && !wasListed {
+		return nil
 	}
 	return m.reportInUse(ctx)
 }

@@ -88,6 +88,12 @@ func (m *Manager) reportDriver(ctx context.Context, d *driver) error {
 }
 
 func (m *Manager) unreportDriver(ctx context.Context, name string) error {
+	unlock, err := m.driverLocks.Lock(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
 	return errors.Join(
 		m.changeCSINode(ctx, func(n *storagev1.CSINode) *storagev1.CSINode { return withoutDriver(n, name) }),
 		m.changeNode(ctx, driverInfo{driver: name}),

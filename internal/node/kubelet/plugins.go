@@ -3,6 +3,7 @@ package kubelet
 import (
 	"context"
 	"path/filepath"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -38,6 +39,13 @@ func (k *Kubelet) registerPlugins(ctx context.Context) error {
 	if err := k.csi.EnsureCSINode(ctx); err != nil {
 		return err
 	}
+
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reports, stop := context.WithCancel(ctx)
+	defer stop()
+	reporting.Go(func() { k.csi.KeepReported(reports) })
+
 	registry := &plugins.Registry{
 		Dir: k.cfg.Layout.PluginsRegistry(), Root: k.privateRoot(), Log: k.cfg.Log,
 		Handlers: map[string]plugins.Handler{registration.CSIPlugin: k.csi, registration.DRAPlugin: k.claims, registration.DevicePlugin: k.devices.Handler()},

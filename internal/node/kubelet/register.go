@@ -26,6 +26,7 @@ func (k *Kubelet) makeRegistrar() (err error) {
 	c.DataDir = k.cfg.Layout.Data
 	c.Client, c.Runtime, c.Images = k.cfg.Kube.Client, k.cfg.Runtime.Containers, k.cfg.Runtime.Images
 	c.Events = func(_ *v1.Node, reason, message string) { k.nodeEvent(v1.EventTypeNormal, reason, message) }
+	c.Replaced = func() { k.csi.ReportAgain() }
 	if k.cfg.Settings.PrivateHostPaths {
 		c.MachineID = machine.ID(k.cfg.Layout)
 	}

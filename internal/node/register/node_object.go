@@ -139,6 +139,9 @@ func (r *Registrar) setNode(node *v1.Node) {
 	before := r.node
 	r.node = node
 	r.mu.Unlock()
+	if before != nil && before.UID != node.UID && r.cfg.Replaced != nil {
+		r.cfg.Replaced()
+	}
 	ready := isReady(node)
 	if before == nil {
 		r.event(node, "Starting", "Starting kubelet.")

@@ -70,6 +70,9 @@ type Config struct {
 	// Images lists the images for the Node's status, and Events records node events. Both are optional.
 	Images Images
 	Events Events
+	// Replaced is called when the Node has a new UID, and so lacks what other components wrote to it. It is optional, and
+	// must not block.
+	Replaced func()
 	// RuntimeTimeout is how long the runtime may take to respond before it counts as down. Zero means 30 s, as in
 	// upstream.
 	RuntimeTimeout time.Duration

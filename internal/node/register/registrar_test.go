@@ -146,6 +146,31 @@ func TestNodeThatRegistersOnceStaysDeletedUntilARestart(t *testing.T) {
 	}
 }
 
+func TestOnlyANewUIDCountsAsAReplacedNode(t *testing.T) {
+	client := fake.NewClientset(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "old"}})
+	calls := 0
+	r, err := New(Config{
+		Name: "n1", Client: client, Runtime: &fakeRuntime{}, DataDir: t.TempDir(), Root: hostFiles, Replaced: func() { calls++ },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	syncTwice := func(want int) {
+		t.Helper()
+		for range 2 {
+			if err := r.sync(t.Context()); err != nil || calls != want {
+				t.Fatalf("got %d calls and the error %v, want %d and none", calls, err, want)
+			}
+		}
+	}
+
+	syncTwice(0)
+	if err := client.CoreV1().Nodes().Delete(t.Context(), "n1", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	syncTwice(1)
+}
+
 func TestNodeWithAHangingRuntimeIsNotReady(t *testing.T) {
 	client, runtime := fake.NewClientset(), &fakeRuntime{}
 	runtime.ready.Store(true)
