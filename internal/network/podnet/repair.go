@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -60,18 +59,21 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 // repair restores the bridge that holds the node's addresses, and any missing pod routes. links are those that have lost
 // something. It returns how many pods' routes it restored.
 func (n *Network) repair(links map[int]bool) (restored int, err error) {
+	routes, err := n.listRoutes()
+	if err != nil {
+		return 0, err
+	}
 	bridge, err := netlink.LinkByName(nodeLinkName(n.config.ClusterID))
-	if err != nil || links[everyLink] || links[bridge.Attrs().Index] || bridge.Attrs().Flags&net.FlagUp == 0 {
+	// A link that goes down loses its IPv4 routes without a notification.
+	usesBridge := func(r netlink.Route) bool { return r.LinkIndex == bridge.Attrs().Index && r.Src != nil }
+	if err != nil || links[everyLink] || links[bridge.Attrs().Index] || !slices.ContainsFunc(routes, usesBridge) {
 		if err := addNodeLink(n.current()); err != nil {
 			return 0, err
 		}
 	}
-	without, err := n.podsWithoutRoute()
-	if err != nil {
-		return 0, err
-	}
+
 	var failed []error
-	for _, id := range without {
+	for _, id := range n.podsWithoutRoute(routes) {
 		done, err := n.restoreRoutes(id)
 		if err != nil {
 			failed = append(failed, err)
@@ -83,18 +85,24 @@ func (n *Network) repair(links map[int]bool) (restored int, err error) {
 	return restored, errors.Join(failed...)
 }
 
-// podsWithoutRoute returns the sandboxes that lack a route, including any that are being attached or detached.
-func (n *Network) podsWithoutRoute() (ids []string, err error) {
-	routed := map[string]bool{}
+// listRoutes returns the main table's routes of the cluster's address families.
+func (n *Network) listRoutes() (all []netlink.Route, _ error) {
 	for _, s := range n.config.Subnets {
 		routes, err := netdump.Consistent(func() ([]netlink.Route, error) { return netlink.RouteList(nil, int(s.family().Table)) })
 		if err != nil {
 			return nil, fmt.Errorf("list routes: %w", err)
 		}
-		for _, r := range routes {
-			if r.Dst != nil {
-				routed[r.Dst.String()] = true
-			}
+		all = append(all, routes...)
+	}
+	return all, nil
+}
+
+// podsWithoutRoute returns the sandboxes that lack a route, including any that are being attached or detached.
+func (n *Network) podsWithoutRoute(routes []netlink.Route) (ids []string) {
+	routed := map[string]bool{}
+	for _, r := range routes {
+		if r.Dst != nil {
+			routed[r.Dst.String()] = true
 		}
 	}
 	n.mu.Lock()
@@ -107,7 +115,7 @@ func (n *Network) podsWithoutRoute() (ids []string, err error) {
 			}
 		}
 	}
-	return ids, nil
+	return ids
 }
 
 // restoreRoutes restores a pod's routes. It returns false if the pod or its link is gone, or if no route was missing

@@ -47,6 +47,26 @@ func TestRemovedRoutesAreRestored(t *testing.T) {
 	}
 }
 
+func TestRoutesLostWithoutANotificationAreRestored(t *testing.T) {
+	m, _ := newHostPair(t, 1500)
+	within(t, m.path, func() error {
+		bridge, err := netlink.LinkByName(nodeLinkName(m.network.config.ClusterID))
+		if err != nil {
+			return err
+		}
+		before, _ := netlink.RouteList(bridge, netlink.FAMILY_V4)
+		if err := errors.Join(netlink.LinkSetDown(bridge), netlink.LinkSetUp(bridge)); err != nil {
+			return err
+		}
+
+		_, err = m.network.repair(nil)
+		if after, _ := netlink.RouteList(bridge, netlink.FAMILY_V4); len(before) == 0 || len(after) != len(before) {
+			t.Errorf("the bridge had the routes %v, and now has %v", before, after)
+		}
+		return err
+	})
+}
+
 // TestRemovedRoutesToOtherNodesAreRestored checks the same for the tunnel links, which Peers maintains.
 func TestRemovedRoutesToOtherNodesAreRestored(t *testing.T) {
 	a, b := newHostPair(t, 1500)
