@@ -168,6 +168,11 @@ func (s Schedule) prune(ctx context.Context, repos *repositories, r *record, fre
 		dataErr = nil
 	}
 
-	r.Good.Error = oneLine(cmp.Or(objectsErr, dataErr, readErr, keptErr, abortErr, s.Local.removeUpTo(fresh.Contents, "")))
-	r.Good.Hidden = oneLine(repos.store.pruneVersions(ctx, old))
+	localErr := s.Local.removeUpTo(fresh.Contents, "")
+	hiddenErr := repos.store.pruneVersions(ctx, old)
+	if ctx.Err() != nil { // a restart or a new leader is no failure, and the next backup prunes again
+		return
+	}
+	r.Good.Error = oneLine(cmp.Or(objectsErr, dataErr, readErr, keptErr, abortErr, localErr))
+	r.Good.Hidden = oneLine(hiddenErr)
 }

@@ -373,6 +373,27 @@ var repositoryStories = map[string]func(*depot){
 		d.want("1 2 3", "")
 		d.restic("check", "--read-data")
 	},
+	"a restart during a prune is no failure": func(d *depot) {
+		d.backUp()
+		d.backUp()
+		ctx, stop := context.WithCancel(d.Context())
+		defer stop()
+		stopping := d.schedule
+		r, err := stopping.loadAll(ctx)
+		must(d.T, err)
+		r.Running = attempt{Node: stopping.Node, Time: d.now, Options: optionsOf(stopping.Settings)}
+		must(d.T, stopping.save(ctx, r))
+
+		stopping.Now = func() time.Time { // a prune begins once the backup is recorded
+			if saved, _ := stopping.load(d.Context()); saved.Running.Node == "" {
+				stop()
+			}
+			return d.now
+		}
+		if err := stopping.attempt(ctx, &r); err != nil || ctx.Err() == nil || r.Good.Error != "" {
+			d.Errorf("the attempt ended with %v, and its prune with %q; stopped: %v", err, r.Good.Error, ctx.Err())
+		}
+	},
 	"a damaged backup that is deleted holds no data": func(d *depot) {
 		d.schedule.Settings.Keep.Last = 100
 		d.backUp()
