@@ -2,6 +2,7 @@ package memory
 
 import (
 	"runtime/debug"
+	"runtime/metrics"
 	"sync"
 )
 
@@ -16,9 +17,9 @@ var collector struct {
 }
 
 // Conserve collects garbage early until end is called, for background work that nobody waits for and whose peak memory
-// competes with the pods. It does nothing while the heap is large, because collections then cost too much CPU time.
+// competes with the pods. It does nothing while collections are costly.
 func Conserve() (end func()) {
-	if _, live := readHeap(); live >= DefaultPolicy().LargeHeap {
+	if collectionsAreCostly(DefaultPolicy()) {
 		return func() {}
 	}
 
@@ -36,12 +37,19 @@ func Conserve() (end func()) {
 	}
 }
 
-// setUsualPercent sets GOGC: at once if the heap is large, and otherwise when no Conserve is left.
-func setUsualPercent(percent int, isLarge bool) {
+// collectionsAreCostly reports whether the part of the heap that has pointers is large. A backup's index has none.
+func collectionsAreCostly(p Policy) bool {
+	s := []metrics.Sample{{Name: "/gc/scan/heap:bytes"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64() >= p.LargeHeap
+}
+
+// setUsualPercent sets GOGC: at once if collections are costly, and otherwise when no Conserve is left.
+func setUsualPercent(percent int, costly bool) {
 	collector.Lock()
 	defer collector.Unlock()
 	collector.usual = percent
-	if collector.conserving > 0 && !isLarge {
+	if collector.conserving > 0 && !costly {
 		percent = conservingPercent
 	}
 	debug.SetGCPercent(percent)

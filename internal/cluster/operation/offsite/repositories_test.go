@@ -72,7 +72,9 @@ func (d *depot) write(ctx context.Context, w io.Writer, _ Contents, open func() 
 	into, err := open()
 	options := backup.VolumeOptions{Selective: true}
 	if into != nil {
-		options.Known, err = into.Known(ctx, "node")
+		request, listErr := into.Known(ctx, "node")
+		options.Known, err = backup.ReadKnown(&request)
+		err = errors.Join(listErr, err)
 	}
 	var base bytes.Buffer
 	if err == nil {

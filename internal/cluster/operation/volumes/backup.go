@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"slices"
 	"time"
 
@@ -162,7 +163,7 @@ func (b clusterBackup) merge(
 }
 
 // known returns what the repository has of a node, or nil without one.
-func (b clusterBackup) known(ctx context.Context, node string) ([]byte, error) {
+func (b clusterBackup) known(ctx context.Context, node string) (net.Buffers, error) {
 	if b.into == nil {
 		return nil, nil
 	}

@@ -61,8 +61,8 @@ func (inc *Increment) grantedTo(node string) chunkSet {
 	if inc.granted == nil {
 		inc.granted = map[string]chunkSet{}
 	}
-	if inc.granted[node] == nil {
-		inc.granted[node] = chunkSet{}
+	if _, exists := inc.granted[node]; !exists {
+		inc.granted[node] = newChunkSet()
 	}
 	return inc.granted[node]
 }

@@ -78,12 +78,36 @@ func (v *vault) increment() *Increment {
 	}
 }
 
+// known returns a request as its node reads it.
+func (v *vault) known(inc *Increment, node string) *Known {
+	request, err := inc.Known(v.Context(), node)
+	check(v.T, err)
+	known, err := ReadKnown(&request)
+	check(v.T, err)
+	return known
+}
+
+func TestAnInvalidRequestIsRejected(t *testing.T) {
+	v := newVault(t)
+	request, err := v.increment().Known(t.Context(), "n")
+	check(t, err)
+	whole := bytes.Join(request, nil)
+	for name, data := range map[string][]byte{
+		"truncated": whole[:len(whole)-1], "with a broken part": append(whole, 9, 9), "with polynomial 1": {3, 6, 0, 1}, "text": []byte("no gob"),
+	} {
+		if known, err := ReadKnown(bytes.NewReader(data)); err == nil {
+			t.Errorf("%s: got %v", name, known)
+		}
+	}
+	if known, err := ReadKnown(bytes.NewReader(nil)); known != nil || err != nil {
+		t.Errorf("without a request: got %v, %v", known, err)
+	}
+}
+
 // chunked returns what a node sends.
 func (v *vault) chunked(inc *Increment, node string, l layout.Layout, options VolumeOptions) *bytes.Buffer {
-	var err error
 	options.Selective = true
-	options.Known, err = inc.Known(v.Context(), node)
-	check(v.T, err)
+	options.Known = v.known(inc, node)
 	var sent bytes.Buffer
 	check(v.T, WriteVolumes(v.Context(), &sent, l, Info{Node: node, Format: layout.Format}, options))
 	v.sent = sent.Len()
@@ -269,8 +293,7 @@ func TestChunksAreNotSentDuringThePause(t *testing.T) {
 	l, v := testLayout(t), newVault(t)
 	file := filepath.Join(l.Storage(), "pv", "file")
 	write(t, file, "old")
-	known, err := v.increment().Known(t.Context(), "n")
-	check(t, err)
+	known := v.known(v.increment(), "n")
 
 	pods := &scriptedPods{beforePause: func() { write(t, file, string(seeded(3, 4*chunkBatch))) }}
 	a := newArchive(t.Context(), writerFunc(func([]byte) {
@@ -479,7 +502,7 @@ func TestNodeCannotForgeItsPartOfASnapshot(t *testing.T) {
 				inc.grantedTo(node).add(own.id)
 				var sent bytes.Buffer
 				return io.NopCloser(&sent), writeArchive(t.Context(), &sent, func(a *archive) error {
-					a.sender = &sender{archive: a, has: chunkSet{}}
+					a.sender = &sender{archive: a, has: newChunkSet()}
 					return errors.Join(a.info(Info{Chunked: true}), a.tar.WriteHeader(&tar.Header{Name: "storage/", Typeflag: tar.TypeDir}), add(a))
 				})
 			},

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"slices"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/restic/chunker"
@@ -20,10 +22,16 @@ import (
 // This file tells a node what the repository has of its volumes. The node keeps no state between backups, and learns
 // nothing of other nodes' data.
 
-// known is the request for a chunked archive.
-type known struct {
-	Polynomial uint64
-	Volumes    map[string][]byte // the knownFiles of each, depth first, compressed
+// Known is a request for a chunked archive. It is sent as a gob stream: the polynomial, and then knownParts. It takes about
+// 60 bytes per file or chunk, so it is passed on in parts and never copied whole.
+type Known struct {
+	polynomial chunker.Pol
+	volumes    map[string]net.Buffers // the knownFiles of each, depth first, compressed
+}
+
+type knownPart struct {
+	Volume string
+	Data   []byte
 }
 
 // knownFile is a directory or regular file of the last backup.
@@ -36,29 +44,66 @@ type knownFile struct {
 	Details, Chunks            []byte
 }
 
-// Known returns the request for a node's chunked archive.
-func (inc *Increment) Known(ctx context.Context, node string) ([]byte, error) {
+// Known returns the request for a node's chunked archive. Reading the result frees it.
+func (inc *Increment) Known(ctx context.Context, node string) (request net.Buffers, _ error) {
 	polynomial, err := inc.Repository.Polynomial()
 	if err != nil {
 		return nil, err
 	}
-	request := known{Polynomial: uint64(polynomial), Volumes: map[string][]byte{}}
-	l := knownLister{ctx: ctx, repository: inc.Repository, granted: inc.grantedTo(node)}
-
-	storage, err := inc.lastStorage(ctx, node)
-	if err == nil && storage.Type == restic.Dir {
-		err = l.children(storage, func(volume restic.Node) (err error) {
-			request.Volumes[volume.Name], err = l.volume(volume)
-			return err
-		})
-	}
-	if err != nil {
+	parts := gob.NewEncoder(partWriter(func(data []byte) error {
+		request = append(request, bytes.Clone(data))
+		return nil
+	}))
+	if err := parts.Encode(uint64(polynomial)); err != nil {
 		return nil, err
 	}
 
-	var encoded bytes.Buffer
-	err = gob.NewEncoder(&encoded).Encode(request)
-	return encoded.Bytes(), err
+	l := knownLister{ctx: ctx, repository: inc.Repository, granted: inc.grantedTo(node)}
+	storage, err := inc.lastStorage(ctx, node)
+	if err == nil && storage.Type == restic.Dir {
+		err = l.children(storage, func(volume restic.Node) error {
+			return l.volume(volume, partWriter(func(data []byte) error { return parts.Encode(knownPart{volume.Name, data}) }))
+		})
+	}
+	return request, err
+}
+
+// partWriter passes each write to a function.
+type partWriter func([]byte) error
+
+func (w partWriter) Write(data []byte) (int, error) {
+	if err := w(data); err != nil {
+		return 0, err
+	}
+	return len(data), nil
+}
+
+// ReadKnown reads a result of Increment.Known. It returns nil if request is nil or empty.
+func ReadKnown(request io.Reader) (*Known, error) {
+	if request == nil {
+		return nil, nil
+	}
+	parts := gob.NewDecoder(request)
+	var polynomial uint64
+	err := parts.Decode(&polynomial)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+
+	k := &Known{polynomial: chunker.Pol(polynomial), volumes: map[string]net.Buffers{}}
+	for err == nil {
+		var part knownPart
+		if err = parts.Decode(&part); err == nil {
+			k.volumes[part.Volume] = append(k.volumes[part.Volume], part.Data)
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read the list of known files: %w", err)
+	}
+	if k.polynomial.Deg() != 53 {
+		return nil, errors.New("the list of known files has an invalid polynomial")
+	}
+	return k, nil
 }
 
 // lastStorage returns the latest copy of a node's storage directory, or the zero value.
@@ -91,9 +136,8 @@ func (l knownLister) children(dir restic.Node, visit func(restic.Node) error) er
 	return nil
 }
 
-func (l knownLister) volume(top restic.Node) ([]byte, error) {
-	var compressed bytes.Buffer
-	compressor := s2.NewWriter(&compressed, s2.WriterConcurrency(1), s2.WriterBlockSize(blockSize))
+func (l knownLister) volume(top restic.Node, to io.Writer) error {
+	compressor := s2.NewWriter(to, s2.WriterConcurrency(1), s2.WriterBlockSize(blockSize))
 	files := gob.NewEncoder(compressor)
 
 	var add func(n restic.Node, depth int) error
@@ -109,8 +153,7 @@ func (l knownLister) volume(top restic.Node) ([]byte, error) {
 		}
 		return nil
 	}
-	err := cmp.Or(add(top, 0), compressor.Close())
-	return compressed.Bytes(), err
+	return cmp.Or(add(top, 0), compressor.Close())
 }
 
 // file leaves out the chunks that the repository has lost. The node then reads the file, and sends them again.
@@ -137,17 +180,9 @@ func (l knownLister) file(n restic.Node, depth int) knownFile {
 	return f
 }
 
-// newSender reads a request.
-func newSender(a *archive, request io.Reader) (*sender, error) {
-	s := &sender{archive: a, known: new(known), has: chunkSet{}}
-	if err := gob.NewDecoder(request).Decode(s.known); err != nil {
-		return nil, fmt.Errorf("read the list of known files: %w", err)
-	}
-	if s.polynomial = chunker.Pol(s.known.Polynomial); s.polynomial.Deg() != 53 {
-		return nil, errors.New("the list of known files has an invalid polynomial")
-	}
-
-	for volume := range s.known.Volumes {
+func newSender(a *archive, known *Known) (*sender, error) {
+	s := &sender{archive: a, known: known, polynomial: known.polynomial, has: newChunkSet()}
+	for volume := range known.volumes {
 		files := s.known.files(volume)
 		for ; files.more(0); files.advance() {
 			chunks, err := decodeChunks(files.next.Chunks)
@@ -172,8 +207,9 @@ type knownFiles struct {
 	err     error
 }
 
-func (k *known) files(volume string) *knownFiles {
-	files := &knownFiles{decoder: gob.NewDecoder(s2.NewReader(bytes.NewReader(k.Volumes[volume]), s2.ReaderMaxBlockSize(blockSize)))}
+func (k *Known) files(volume string) *knownFiles {
+	compressed := slices.Clone(k.volumes[volume]) // reading empties it
+	files := &knownFiles{decoder: gob.NewDecoder(s2.NewReader(&compressed, s2.ReaderMaxBlockSize(blockSize)))}
 	files.advance()
 	return files
 }

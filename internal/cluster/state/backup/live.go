@@ -39,7 +39,11 @@ func (s Live) Write(ctx context.Context, w io.Writer, volumes, imageArchives boo
 }
 
 // WriteSelective writes the uncompressed base for Merge. It has volumes, as VolumeOptions describes.
-func (s Live) WriteSelective(ctx context.Context, w io.Writer, known []byte) error {
+func (s Live) WriteSelective(ctx context.Context, w io.Writer, request io.Reader) error {
+	known, err := ReadKnown(request)
+	if err != nil {
+		return err
+	}
 	return s.write(ctx, w, writeUncompressed, true, true, s.volumeOptions(true, known))
 }
 
@@ -96,7 +100,7 @@ func (s Live) Reserve() Reserve {
 // ReservedBytes returns the size of the Reserve.
 func (s Live) ReservedBytes() int64 { return s.Reserve().Bytes }
 
-func (s Live) volumeOptions(selective bool, known []byte) VolumeOptions {
+func (s Live) volumeOptions(selective bool, known *Known) VolumeOptions {
 	return VolumeOptions{Pods: s.pods(), Selective: selective, Reserve: s.Reserve(), Known: known}
 }
 
@@ -108,7 +112,11 @@ func (s Live) offsiteFlags() settings.Values {
 }
 
 // WriteVolumes writes a backup of this node's volumes to w.
-func (s Live) WriteVolumes(ctx context.Context, w io.Writer, selective bool, known []byte) error {
+func (s Live) WriteVolumes(ctx context.Context, w io.Writer, selective bool, request io.Reader) error {
+	known, err := ReadKnown(request)
+	if err != nil {
+		return err
+	}
 	return WriteVolumes(ctx, w, s.Layout, s.info(), s.volumeOptions(selective, known))
 }
 

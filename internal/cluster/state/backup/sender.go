@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"hash/maphash"
 	"os"
 	"slices"
 	"sync"
@@ -36,7 +37,7 @@ const (
 // sender sends each chunk once. It can be used concurrently.
 type sender struct {
 	archive    *archive
-	known      *known
+	known      *Known
 	polynomial chunker.Pol
 
 	// The archive's mutex guards these.
@@ -45,18 +46,29 @@ type sender struct {
 	err   error // of the archive's writer
 }
 
-// chunkSet has the first halves of IDs, which no other chunk can be made to have.
-type chunkSet map[[16]byte]struct{}
+// chunkSet has a hash of each ID. Its seed is secret, so nobody can make two of them collide. If two do by chance, as in one
+// of 30 million backups of a million chunks, the receiver rejects the archive, and the next attempt has another seed.
+type chunkSet struct {
+	seed   maphash.Seed
+	hashes map[[8]byte]struct{} // an integer key would take nearly twice the memory
+}
+
+func newChunkSet() chunkSet { return chunkSet{maphash.MakeSeed(), map[[8]byte]struct{}{}} }
+
+func (s chunkSet) key(id restic.ID) (key [8]byte) {
+	binary.NativeEndian.PutUint64(key[:], maphash.Comparable(s.seed, id))
+	return key
+}
 
 // add reports whether the ID is new.
 func (s chunkSet) add(id restic.ID) bool {
-	before := len(s)
-	s[[16]byte(id[:])] = struct{}{}
-	return len(s) > before
+	before := len(s.hashes)
+	s.hashes[s.key(id)] = struct{}{}
+	return len(s.hashes) > before
 }
 
 func (s chunkSet) has(id restic.ID) bool {
-	_, ok := s[[16]byte(id[:])]
+	_, ok := s.hashes[s.key(id)]
 	return ok
 }
 

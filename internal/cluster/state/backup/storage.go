@@ -2,7 +2,6 @@ package backup
 
 import (
 	"archive/tar"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +27,8 @@ type VolumeOptions struct {
 	// It must only be set for a reader that examines the records.
 	Selective bool
 	Reserve   Reserve
-	// Known, if set, is a result of Increment.Known. The archive is then chunked.
-	Known []byte
+	// Known, if set, is what a repository has of the volumes. The archive is then chunked.
+	Known *Known
 }
 
 // volume is a directory below a node's storage directory. If --volumes-dir has put it elsewhere, a backup has its data
@@ -76,7 +75,7 @@ func (a *archive) volumes(storage, name string) error {
 	}
 
 	if a.options.Known != nil {
-		if a.sender, err = newSender(a, bytes.NewReader(a.options.Known)); err != nil {
+		if a.sender, err = newSender(a, a.options.Known); err != nil {
 			return err
 		}
 	}

@@ -1,12 +1,11 @@
 package control
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -56,8 +55,9 @@ const backupError = "Proa-Error"
 type Backups interface {
 	Write(ctx context.Context, w io.Writer, volumes, imageArchives bool) error
 	// WriteSelective includes the volumes, apart from those that its records name as excluded or missing.
-	// The archive is not compressed. If known is set, it has only the chunks that a repository lacks.
-	WriteSelective(ctx context.Context, w io.Writer, known []byte) error
+	// The archive is not compressed. Unless known is empty, it has only the chunks that a repository lacks.
+	// It reads all of known before it writes.
+	WriteSelective(ctx context.Context, w io.Writer, known io.Reader) error
 	// ReservedBytes returns how much of the data directory's disk must stay free, so that no pod is evicted.
 	ReservedBytes() int64
 }
@@ -70,15 +70,14 @@ func HandleBackup(mux *http.ServeMux, backups Backups) {
 	})
 	handle := func(w http.ResponseWriter, r *http.Request) {
 		volumes, err := strconv.ParseBool(r.URL.Query().Get("volumes"))
-		known, readErr := readKnown(w, r)
-		if err := cmp.Or(err, readErr); err != nil {
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
 		w.Header().Set("Trailer", backupError)
 		body := impatientWriter{w, backupStallTimeout}
 		if r.URL.Query().Get("selective") == "true" {
-			err = backups.WriteSelective(r.Context(), body, known)
+			err = backups.WriteSelective(r.Context(), body, http.MaxBytesReader(w, r.Body, maxKnown))
 		} else {
 			err = backups.Write(r.Context(), body, volumes, r.URL.Query().Get("imageArchives") != "false")
 		}
@@ -93,13 +92,12 @@ func HandleBackup(mux *http.ServeMux, backups Backups) {
 // maxKnown limits what a repository knows of a node, in bytes. A file or chunk takes about 60.
 const maxKnown = 2 << 30
 
-// readKnown returns the body of a request, or nil if it is empty.
-func readKnown(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	known, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxKnown))
-	if len(known) == 0 {
-		return nil, err
+// bodyOf returns a request's body that frees each part once it is sent, or nil without parts.
+func bodyOf(parts net.Buffers) io.Reader {
+	if len(parts) == 0 {
+		return nil
 	}
-	return known, err
+	return struct{ io.Reader }{&parts} // WriteTo would keep all of them until the end
 }
 
 // backupStallTimeout is how long the reader of a backup may pause. While a backup reads etcd's database, its free pages
@@ -137,7 +135,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, volumes bool) error {
 }
 
 // BackupSelective writes a backup with volumes, whose records the caller must examine: see Backups.
-func (c *Client) BackupSelective(ctx context.Context, w io.Writer, known []byte) error {
+func (c *Client) BackupSelective(ctx context.Context, w io.Writer, known net.Buffers) error {
 	return c.backup(ctx, w, "volumes=true&selective=true", known)
 }
 
@@ -146,14 +144,14 @@ func (c *Client) BackupForCopy(ctx context.Context, w io.Writer) error {
 	return c.backup(ctx, w, "volumes=true&imageArchives=false", nil)
 }
 
-func (c *Client) backup(ctx context.Context, w io.Writer, query string, known []byte) error {
+func (c *Client) backup(ctx context.Context, w io.Writer, query string, known net.Buffers) error {
 	ctx, cancel := c.watched(ctx)
 	defer cancel()
 	method := http.MethodGet
 	if known != nil {
 		method = http.MethodPost
 	}
-	resp, err := c.send(ctx, method, "/backup?"+query, bytes.NewReader(known))
+	resp, err := c.send(ctx, method, "/backup?"+query, bodyOf(known))
 	if err != nil {
 		return err
 	}

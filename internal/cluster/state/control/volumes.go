@@ -1,11 +1,11 @@
 package control
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"time"
 )
@@ -13,16 +13,14 @@ import (
 // HandleVolumes adds POST /volumes[?selective=true|?check=true] to mux. The write callback streams an archive of the
 // node's volumes; if it fails, the client receives a truncated archive. The method is POST so that read-only RBAC access
 // to nodes/proxy does not expose volume data. The body is as for POST /backup; earlier releases ignore it.
-func HandleVolumes(mux *http.ServeMux, write func(ctx context.Context, w io.Writer, selective bool, known []byte) error) {
+func HandleVolumes(mux *http.ServeMux, write func(ctx context.Context, w io.Writer, selective bool, known io.Reader) error) {
 	mux.HandleFunc("POST /volumes", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/zstd")
 		if r.URL.Query().Get("check") == "true" {
 			return
 		}
-		known, err := readKnown(w, r)
-		if err == nil {
-			err = write(r.Context(), impatientWriter{w, backupStallTimeout}, r.URL.Query().Get("selective") == "true", known)
-		}
+		known := http.MaxBytesReader(w, r.Body, maxKnown)
+		err := write(r.Context(), impatientWriter{w, backupStallTimeout}, r.URL.Query().Get("selective") == "true", known)
 		if err != nil && r.Context().Err() == nil {
 			slog.Error("Failed to back up the volumes", "err", err)
 		}
@@ -44,12 +42,16 @@ func (c *Client) CheckVolumes(ctx context.Context) error {
 const stallTimeout = 2 * time.Minute
 
 // Volumes returns a selective archive of a remote node's volumes (see Backups). Reading it fails if the node stalls.
-func (c *Client) Volumes(ctx context.Context, known []byte) (io.ReadCloser, error) {
+func (c *Client) Volumes(ctx context.Context, known net.Buffers) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	const slowestRate = 100_000 // bytes per second
-	timeout := time.AfterFunc(stallTimeout+time.Duration(len(known)/slowestRate)*time.Second, func() { cancel(errStalled) })
+	var size int
+	for _, part := range known {
+		size += len(part)
+	}
+	timeout := time.AfterFunc(stallTimeout+time.Duration(size/slowestRate)*time.Second, func() { cancel(errStalled) })
 	//nolint:bodyclose // the caller closes it through stallReader
-	resp, err := c.send(ctx, http.MethodPost, "/volumes?selective=true", bytes.NewReader(known))
+	resp, err := c.send(ctx, http.MethodPost, "/volumes?selective=true", bodyOf(known))
 	timeout.Stop()
 	if err != nil {
 		return nil, err
