@@ -6,8 +6,11 @@ import (
 	"sync"
 )
 
-// conservingPercent is GOGC during Conserve.
-const conservingPercent = 20
+// conservingPercent returns GOGC during Conserve, given the live heap's size. It allows about 24 MiB of garbage.
+func conservingPercent(live uint64) int {
+	const garbage, least, most = 24 << 20, 8, 25
+	return int(min(max(garbage*100/max(live, 1), least), most))
+}
 
 // collector is the one writer of GOGC, once the process has started.
 var collector struct {
@@ -26,7 +29,8 @@ func Conserve() (end func()) {
 	collector.Lock()
 	defer collector.Unlock()
 	if collector.conserving++; collector.conserving == 1 {
-		collector.usual = debug.SetGCPercent(conservingPercent)
+		_, live := readHeap()
+		collector.usual = debug.SetGCPercent(conservingPercent(live))
 	}
 	return func() {
 		collector.Lock()
@@ -45,12 +49,12 @@ func collectionsAreCostly(p Policy) bool {
 }
 
 // setUsualPercent sets GOGC: at once if collections are costly, and otherwise when no Conserve is left.
-func setUsualPercent(percent int, costly bool) {
+func setUsualPercent(percent int, live uint64, costly bool) {
 	collector.Lock()
 	defer collector.Unlock()
 	collector.usual = percent
 	if collector.conserving > 0 && !costly {
-		percent = conservingPercent
+		percent = conservingPercent(live)
 	}
 	debug.SetGCPercent(percent)
 }

@@ -31,7 +31,7 @@ func Run(ctx context.Context, p Policy) error {
 				lastSmall = now
 			}
 			limit := uint64(debug.SetMemoryLimit(-1))
-			setUsualPercent(gcPercent(p, live, allocated-s.allocated, limit, now.Sub(lastSmall)), collectionsAreCostly(p))
+			setUsualPercent(gcPercent(p, live, allocated-s.allocated, limit, now.Sub(lastSmall)), live, collectionsAreCostly(p))
 
 			var a action
 			s, a = decide(p.scaled(live), s, allocated, now)
