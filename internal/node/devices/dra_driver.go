@@ -3,12 +3,16 @@ package devices
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
+	resourceapi "k8s.io/api/resource/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	pb "k8s.io/kubelet/pkg/apis/dra/v1"
 	"k8s.io/kubelet/pkg/apis/dra/v1beta1"
 
@@ -37,7 +41,23 @@ type driver struct {
 	devices   map[deviceID]deviceHealth
 }
 
+// checkDriver rejects a name that no ResourceSlice can have, and an endpoint that depends on the agent's working directory.
+// When a driver stops, its name selects the slices to delete, and an empty name would select those of every driver.
+func checkDriver(p plugins.Plugin) error {
+	if len(p.Name) > resourceapi.DriverNameMaxLength || len(validation.IsDNS1123Subdomain(strings.ToLower(p.Name))) > 0 {
+		return fmt.Errorf("invalid DRA driver name %q: must be a DNS subdomain of at most %d characters",
+			p.Name, resourceapi.DriverNameMaxLength)
+	}
+	if !filepath.IsAbs(p.Endpoint) {
+		return fmt.Errorf("DRA plugin endpoint %q must be an absolute path", p.Endpoint)
+	}
+	return nil
+}
+
 func connectDriver(p plugins.Plugin) (*driver, error) {
+	if err := checkDriver(p); err != nil {
+		return nil, err
+	}
 	services := []string{pb.DRAPluginService, v1beta1.DRAPluginService} // supported API versions, newest first
 	at := slices.IndexFunc(services, func(s string) bool { return slices.Contains(p.Versions, s) })
 	if at < 0 {
