@@ -15,16 +15,20 @@ import (
 // PIDs, the resource is not limited.
 func (t *Tree) LimitAll(capacity, reserved v1.ResourceList) error {
 	left := func(name v1.ResourceName) resource.Quantity {
-		amount := capacity[name]
+		amount := capacity[name].DeepCopy()
 		amount.Sub(reserved[name])
 		if amount.Sign() < 0 {
 			return resource.Quantity{}
 		}
 		return amount
 	}
-	cpu, memory, pids := left(v1.ResourceCPU), left(v1.ResourceMemory), left("pid")
+	rest := v1.ResourceList{}
+	for name := range capacity {
+		rest[name] = left(name)
+	}
+	cpu, memory, pids := rest[v1.ResourceCPU], rest[v1.ResourceMemory], rest["pid"]
 	t.allMemory.Store(memory.Value())
-	errs := []error{t.write("memory", t.base, memoryLimit(t.v2, memory.Value())), t.limitHugePages(t.base, capacity)}
+	errs := []error{t.write("memory", t.base, memoryLimit(t.v2, memory.Value())), t.limitHugePages(t.base, rest)}
 	if t.v2 || t.dirs["pids"] != "" {
 		errs = append(errs, t.write("pids", t.base, pidLimit(pids.Value())))
 	}

@@ -83,6 +83,10 @@ func TestHugePagesAreLimitedAboveContainers(t *testing.T) {
 	for dir, want := range map[string]string{tree.base: "4194304", tree.Parent(pod): "2097152"} {
 		check(t, root+dir, map[string]string{"hugetlb.2MB.max": want, "hugetlb.2MB.rsvd.max": want, "hugetlb.1GB.max": "0"})
 	}
+	if err := tree.LimitAll(amounts("hugepages-2Mi=6Mi"), amounts("hugepages-2Mi=4Mi hugepages-1Gi=1Gi")); err != nil {
+		t.Fatal(err)
+	}
+	check(t, root+tree.base, map[string]string{"hugetlb.2MB.max": "2097152", "hugetlb.1GB.max": "0"})
 	if err := tree.limitHugePages(tree.base, amounts("hugepages-2Mi=1e30")); err != nil {
 		t.Fatal(err)
 	}
