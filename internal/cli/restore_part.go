@@ -23,6 +23,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/lifecycle/selective"
 	"github.com/proa-project/proa/internal/cluster/operation/offsite"
 	"github.com/proa-project/proa/internal/cluster/state/userdata"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
@@ -150,7 +151,12 @@ func (h owner) restorePart(ctx context.Context, opts command.RestoreOptions, nam
 	if c.Cluster, c.REST, err = h.relocator(ctx, opts.Force); err != nil {
 		return err
 	}
+	saved, err := config.ReadCluster(h.layout.Cluster())
+	if err != nil {
+		return err
+	}
 	aside := objectsAside{layout: h.layout}
+	c.Ranges = saved.Ranges
 	c.ToNode = opts.ToNode
 	c.Overwrite = opts.Overwrite
 	c.AllowPartial = opts.AllowPartial

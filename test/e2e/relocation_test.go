@@ -15,7 +15,7 @@ items:
 - {apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {team: a}}}
 - {apiVersion: v1, kind: Secret, metadata: {name: login, namespace: shop}, stringData: {password: first}}
 - {apiVersion: v1, kind: Service, metadata: {name: db, namespace: shop},
-   spec: {type: NodePort, selector: {app: db}, ports: [{port: 80, nodePort: 30931}]}}
+   spec: {type: NodePort, selector: {app: db}, ports: [{port: 80, targetPort: 8080, nodePort: 30931}]}}
 - {apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web, namespace: shop},
    spec: {defaultBackend: {service: {name: db, port: {number: 80}}}}}
 - {apiVersion: batch/v1, kind: CronJob, metadata: {name: mail, namespace: shop}, spec: {schedule: "0 0 1 1 *",
@@ -37,7 +37,8 @@ items:
           command:
           - sh
           - -c
-          - trap 'echo stopped >>/wal/log; exit' TERM; cat /data/row >/tmp/new; mv /tmp/new /tmp/at-start; sleep 3600 & wait
+          - trap 'echo stopped >>/wal/log; exit' TERM; httpd -f -h /data -p 8080 &
+            cat /data/row >/tmp/new; mv /tmp/new /tmp/at-start; sleep 3600 & wait
           readinessProbe: {exec: {command: [test, -e, /tmp/at-start]}, periodSeconds: 1}
           volumeMounts: [{name: data, mountPath: /data}, {name: wal, mountPath: /wal}]
 `
@@ -117,13 +118,25 @@ func TestMoveAndRestoreOfClaimsInARunningCluster(t *testing.T) {
 	s.sh("shop", "echo tuesday >/data/row")
 
 	// A copy takes nothing from the original.
-	s.proa("restore", file, "--namespace", "shop", "--as", "copy", "--to-node", first)
-	s.wantRow("copy", "monday", first)
+	for range 2 {
+		s.contains(s.proa("restore", file, "--namespace", "shop", "--as", "copy", "--to-node", first), "cannot connect to those of shop")
+		s.wantRow("copy", "monday", first)
+	}
 	const external = "{range .items[*]}{.kind}:{.spec.type}{.spec.suspend} {end}"
 	if got := s.get("copy", "service,cronjob,ingress", external); got != "Service:ClusterIP CronJob:true " {
 		t.Errorf("the copy has %q", got)
 	}
 	s.fails("is no copy", "restore", file, "--namespace", "shop", "--as", "default")
+
+	// It reaches its own Service, and the original's only after the user has allowed that.
+	fetch := func(from, to string) string {
+		return s.sh(from, "timeout 2 wget -qO- http://db."+to+".svc.cluster.local/row || echo refused")
+	}
+	s.until("the original reaches its Service", func() bool { return strings.Contains(fetch("shop", "shop"), "tuesday") })
+	s.until("the copy reaches its Service", func() bool { return strings.Contains(fetch("copy", "copy"), "monday") })
+	s.contains(fetch("copy", "shop"), "refused")
+	s.kubectl("-n", "copy", "delete", "networkpolicy", "-l", "proa.dev/copy-of=shop")
+	s.until("the copy reaches the original", func() bool { return strings.Contains(fetch("copy", "shop"), "tuesday") })
 
 	// Only a flag replaces data, which is set aside.
 	s.fails("--overwrite", "restore", file, "--claim", "shop/data-db-0")

@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/operation/volumes/relocate"
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/userdata"
+	"github.com/proa-project/proa/internal/config/cidrs"
 	"github.com/proa-project/proa/internal/kube/apierr"
 )
 
@@ -26,6 +27,7 @@ import (
 type Config struct {
 	Cluster relocate.Cluster
 	REST    *rest.Config
+	Ranges  cidrs.Ranges // the cluster's, which a copy of a namespace needs
 
 	// Namespace and Claim name what to restore. Without Claim, that is the whole namespace.
 	Namespace, Claim string
@@ -149,7 +151,7 @@ func (r *restore) prepare(info backup.Info, files backup.State) (err error) {
 	return r.prepareObjects(objects, volumes, info)
 }
 
-func (r *restore) prepareObjects(objects []*unstructured.Unstructured, volumes map[string]userdata.Volume, info backup.Info) error {
+func (r *restore) prepareObjects(objects []*unstructured.Unstructured, volumes map[string]userdata.Volume, info backup.Info) (err error) {
 	if err := r.checkNamespace(); err != nil {
 		return err
 	}
@@ -159,6 +161,11 @@ func (r *restore) prepareObjects(objects []*unstructured.Unstructured, volumes m
 	}
 	if r.Claim != "" && len(p.items) == 0 {
 		return fmt.Errorf("claim %s/%s is an ephemeral volume of a pod", r.Namespace, r.Claim)
+	}
+	if r.Claim == "" && r.AsNamespace != r.Namespace {
+		if p.items, err = r.isolate(p.items); err != nil {
+			return err
+		}
 	}
 
 	for _, it := range p.items {
@@ -265,7 +272,7 @@ func (r *restore) write(first, last phase) error {
 		result, err := r.writer.write(r.ctx, it.object)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", titleOf(it.object), err)
-			if r.ctx.Err() != nil || it.phase == claims || kindOf(it.object) == "NetworkPolicy.networking.k8s.io" {
+			if r.ctx.Err() != nil || it.phase == claims || kindOf(it.object) == policyKind {
 				return err
 			}
 			r.result.Failed = append(r.result.Failed, err.Error())
