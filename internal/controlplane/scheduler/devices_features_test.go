@@ -59,6 +59,32 @@ func TestDevicesConsumeTheNodesResources(t *testing.T) {
 	c.eventuallyOn("second", "n")
 }
 
+func TestTheExtraResourcesOfAFailedBindingAreCleared(t *testing.T) {
+	c := startServer(t)
+	c.addNode("n", "4", declaring("DRAExtraNodeAllocatableResources"))
+	left := []byte(`{"status": {"extraNodeAllocatableResources": [
+		{"containerName": "", "requests": {"cpu": "1"}, "limits": {"cpu": "1"}}]}}`)
+	for name, cpu := range map[string]string{"fits": "1", "too-large": "8"} {
+		c.addPod(name, cpu)
+		_, err := c.Client.CoreV1().Pods(ns).Patch(t.Context(), name, types.MergePatchType, left, metav1.PatchOptions{}, "status")
+		c.must(err)
+		c.eventually("the cache has the extra resources", func() bool {
+			cached, err := informer.Pods(c.Server.Server.Informers()).Lister().Pods(ns).Get(name)
+			return err == nil && len(cached.Status.ExtraNodeAllocatableResources) == 1
+		})
+	}
+
+	c.runScheduler()
+	c.eventuallyOn("fits", "n")
+	c.eventuallyRejected("too-large", "Insufficient cpu")
+	for _, name := range []string{"fits", "too-large"} {
+		c.eventually(name+" has no extra resources", func() bool {
+			pod := c.pod(name)
+			return pod.Name == name && len(pod.Status.ExtraNodeAllocatableResources) == 0
+		})
+	}
+}
+
 func TestNominatedPodsReserveWhatTheirDevicesConsume(t *testing.T) {
 	c := start(t)
 	c.addNode("n", "6", declaring("DRAExtraNodeAllocatableResources"))

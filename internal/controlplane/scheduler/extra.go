@@ -56,11 +56,16 @@ func (s *Scheduler) recordExtra(ctx context.Context, b *binding) error {
 	if len(b.extra)+len(b.pod.Status.ExtraNodeAllocatableResources) == 0 {
 		return nil
 	}
-	switch err := patchStatus(ctx, s.config.Client, b.pod, map[string]any{"extraNodeAllocatableResources": b.extra}); {
+	switch err := patchStatus(ctx, s.config.Client, b.pod, map[string]any{"extraNodeAllocatableResources": extraPatch(b.extra)}); {
 	case isGone(err):
 		return errNotPending
 	case err != nil:
 		return fmt.Errorf("record the resources of the pod's devices: %w", err)
 	}
 	return nil
+}
+
+// extraPatch returns the list for a status patch. It is never null, for which the API server keeps the stored list.
+func extraPatch(extra []v1.ExtraNodeAllocatableResource) []v1.ExtraNodeAllocatableResource {
+	return append([]v1.ExtraNodeAllocatableResource{}, extra...)
 }

@@ -137,7 +137,7 @@ func (t *statusReporter) write(ctx context.Context, s pendingUpdate) {
 		status["conditions"] = []v1.PodCondition{t.condition(s)}
 	}
 	if s.reason == v1.PodReasonUnschedulable && len(s.pod.Status.ExtraNodeAllocatableResources) > 0 {
-		status["extraNodeAllocatableResources"] = nil // left from a failed binding, and still counted by quotas
+		status["extraNodeAllocatableResources"] = extraPatch(nil) // left from a failed binding, and still counted by quotas
 	}
 	switch s.nomination {
 	case SetNomination:
