@@ -57,6 +57,18 @@ func withDriver(n *storagev1.CSINode, f driverInfo) *storagev1.CSINode {
 	return changed
 }
 
+// withoutOutdated returns a copy of the CSINode without the driver if its node ID or topology keys have changed, or else
+// nil. Both are immutable, so the entry must be removed in an update of its own.
+func withoutOutdated(n *storagev1.CSINode, f driverInfo) *storagev1.CSINode {
+	keys := slices.Sorted(maps.Keys(f.topology))
+	for _, d := range n.Spec.Drivers {
+		if d.Name == f.driver && (d.NodeID != f.nodeID || !slices.Equal(d.TopologyKeys, keys)) {
+			return withoutDriver(n, f.driver)
+		}
+	}
+	return nil
+}
+
 // withLimit returns a copy of the CSINode with a new volume limit for the driver, or nil if it has no such driver or
 // nothing changes.
 func withLimit(n *storagev1.CSINode, name string, maxVolumes int64) *storagev1.CSINode {

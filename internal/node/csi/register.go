@@ -84,6 +84,9 @@ func (m *Manager) reportDriver(ctx context.Context, d *driver) error {
 	if err := m.changeNode(ctx, f); err != nil {
 		return err
 	}
+	if err := m.changeCSINode(ctx, func(n *storagev1.CSINode) *storagev1.CSINode { return withoutOutdated(n, f) }); err != nil {
+		return err
+	}
 	return m.changeCSINode(ctx, func(n *storagev1.CSINode) *storagev1.CSINode { return withDriver(n, f) })
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
@@ -86,6 +87,44 @@ func TestAReplacedNodeGetsItsDriversAndVolumesBack(t *testing.T) {
 			t.Errorf("got the CSINode %v, want one that has the driver and belongs to the new Node", got)
 		}
 	})
+}
+
+// A driver may be upgraded while the agent is down, so that its old entry stays. The API server lets only its limit change.
+func TestADriverReplacesItsOutdatedEntry(t *testing.T) {
+	for name, c := range map[string]struct {
+		old     storagev1.CSINodeDriver
+		updates int
+	}{
+		"node ID":       {storagev1.CSINodeDriver{Name: "disks", NodeID: "old"}, 2},
+		"topology keys": {storagev1.CSINodeDriver{Name: "disks", NodeID: "n1", TopologyKeys: []string{"example.com/rack"}}, 2},
+		"limit":         {storagev1.CSINodeDriver{Name: "disks", NodeID: "n1"}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newLimitedNode(t)
+			object, err := n.csiNode(t.Context())
+			n.check(err)
+			object.Spec.Drivers = []storagev1.CSINodeDriver{c.old}
+			_, err = n.cfg.Client.StorageV1().CSINodes().Update(t.Context(), object, metav1.UpdateOptions{})
+			n.check(err)
+
+			stored, updates := object.Spec.Drivers, 0
+			n.cfg.Client.(*fake.Clientset).PrependReactor("update", "csinodes", func(a clienttesting.Action) (bool, runtime.Object, error) {
+				sent := a.(clienttesting.UpdateAction).GetObject().(*storagev1.CSINode).Spec.Drivers
+				isKept := len(stored) > 0 && len(sent) > 0
+				if isKept && (sent[0].NodeID != stored[0].NodeID || !slices.Equal(sent[0].TopologyKeys, stored[0].TopologyKeys)) {
+					return true, nil, errors.New("field is immutable")
+				}
+				stored, updates = sent, updates+1
+				return false, nil, nil
+			})
+
+			n.check(n.reportDriver(t.Context(), n.driver))
+			want := storagev1.CSINodeDriver{Name: "disks", NodeID: "n1", Allocatable: allocatable(3)}
+			if len(stored) != 1 || !sameDriver(stored[0], want) || updates != c.updates {
+				t.Errorf("got %v after %d updates, want %v after %d", stored, updates, want, c.updates)
+			}
+		})
+	}
 }
 
 func TestAMountListsItsVolumeOnAReplacedNode(t *testing.T) {
