@@ -23,6 +23,8 @@ func unsupportedClaim(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 		return errors.New("claim Selector is not supported")
 	case claim.Spec.DataSource != nil || claim.Spec.DataSourceRef != nil:
 		return fmt.Errorf("%s does not support data sources", localpath.Provisioner)
+	case ptr.Deref(claim.Spec.VolumeAttributesClassName, "") != "": // only a CSI volume may have one
+		return fmt.Errorf("%s does not support volume attributes classes", localpath.Provisioner)
 	case len(class.Parameters) > 0:
 		return fmt.Errorf("%s does not support parameters", localpath.Provisioner)
 	case len(class.MountOptions) > 0:
@@ -45,7 +47,6 @@ func newLocalPathVolume(claim *v1.PersistentVolumeClaim, class *storagev1.Storag
 			Capacity:                      v1.ResourceList{v1.ResourceStorage: claim.Spec.Resources.Requests[v1.ResourceStorage]},
 			PersistentVolumeReclaimPolicy: policy,
 			StorageClassName:              class.Name,
-			VolumeAttributesClassName:     claim.Spec.VolumeAttributesClassName,
 			VolumeMode:                    &mode,
 			PersistentVolumeSource:        localpath.Source(claim, class, dir),
 			NodeAffinity:                  localpath.Affinity(node),

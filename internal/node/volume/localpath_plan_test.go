@@ -32,6 +32,23 @@ func TestDirOf(t *testing.T) {
 	}
 }
 
+// The API server rejects a volume that is not CSI and has a volumeAttributesClassName, even an empty one. In a claim, that means no class.
+func TestLocalPathVolumesHaveNoAttributesClass(t *testing.T) {
+	claim, class := &v1.PersistentVolumeClaim{}, localpath.StorageClass()
+	claim.Spec.VolumeAttributesClassName = new("fast")
+	if unsupportedClaim(claim, class) == nil {
+		t.Error("a claim with an attributes class is accepted")
+	}
+
+	claim.Spec.VolumeAttributesClassName = new("")
+	if err := unsupportedClaim(claim, class); err != nil {
+		t.Errorf("a claim without an attributes class is rejected: %v", err)
+	}
+	if got := newLocalPathVolume(claim, class, &v1.Node{}, "/data/storage/pvc-1").Spec.VolumeAttributesClassName; got != nil {
+		t.Errorf("the volume has the attributes class %q, want none", *got)
+	}
+}
+
 // kind's volumes are hostPath, so a database's directory keeps its mode in the next pod. k3s's are local.
 func TestFSGroupFollowsTheTypeOfRanchersVolumes(t *testing.T) {
 	for _, c := range []struct {
