@@ -20,6 +20,7 @@ func (r *restore) markPods(ctx context.Context) error {
 		}
 
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, pods.RestoredAnnotation, now)
+		reopenContainers(&pod)
 		if err := r.state.put(ctx, storedPods, name, &pod); err != nil {
 			return err
 		}
@@ -35,4 +36,19 @@ func startsOver(pod *v1.Pod, withVolumes bool) bool {
 		return false
 	}
 	return withVolumes || pod.Spec.RestartPolicy != v1.RestartPolicyAlways
+}
+
+// reopenContainers makes the containers that have ended for good wait again. The node runs them anew, and the API server
+// would reject the pod's whole status until they have ended again. If the pod has kept running, the node puts their exits back.
+func reopenContainers(pod *v1.Pod) {
+	status := &pod.Status
+	for _, list := range [][]v1.ContainerStatus{status.InitContainerStatuses, status.ContainerStatuses, status.EphemeralContainerStatuses} {
+		for i := range list {
+			s := &list[i]
+			c, exit := pods.Container(&pod.Spec, s.Name), s.State.Terminated // c is nil for an ephemeral container
+			if exit != nil && (c == nil || !pods.ShouldRestart(c, pod.Spec.RestartPolicy, exit.ExitCode)) {
+				s.State, s.Ready = v1.ContainerState{Waiting: &v1.ContainerStateWaiting{Reason: "ContainerCreating"}}, false
+			}
+		}
+	}
 }
