@@ -15,7 +15,7 @@ import (
 // PIDs, the resource is not limited.
 func (t *Tree) LimitAll(capacity, reserved v1.ResourceList) error {
 	left := func(name v1.ResourceName) resource.Quantity {
-		amount := capacity[name].DeepCopy()
+		amount := capacity[name]
 		amount.Sub(reserved[name])
 		if amount.Sign() < 0 {
 			return resource.Quantity{}
