@@ -16,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/config/cidrs"
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
 // This file keeps a copy's pods from connecting to the original's. A NetworkPolicy can only allow, so the copied policies
@@ -30,7 +31,7 @@ const maxAddedPolicies = 100
 type barrier struct {
 	original, namespace string
 	pods                []netip.Prefix // the cluster's ranges
-	nodes               []netip.Prefix // the pod CIDRs. Each node serves DNS and the API at the first address of its own.
+	nodes               []netip.Addr   // where the nodes serve DNS and the API, which is inside those ranges
 }
 
 // isolate adds a barrier to the items of a copy.
@@ -42,7 +43,7 @@ func (r *restore) isolate(items []item) ([]item, error) {
 	}
 	b := barrier{original: r.Namespace, namespace: r.AsNamespace, pods: cidrs.Published(r.Ranges, record).Pods()}
 	for i := range nodes.Items {
-		b.nodes = append(b.nodes, cidrs.OfNodes([]*v1.Node{&nodes.Items[i]})...)
+		b.nodes = append(b.nodes, nodemeta.ClusterAddresses(&nodes.Items[i])...)
 	}
 
 	items, notice, err := b.apply(items)
@@ -170,8 +171,7 @@ func (b barrier) outsidePods(block *networking.IPBlock) (peers []networking.Netw
 	if !slices.ContainsFunc(b.pods, func(pods netip.Prefix) bool { return pods.Overlaps(cidr) && pods.Bits() <= cidr.Bits() }) {
 		peers = append(peers, networking.NetworkPolicyPeer{IPBlock: rest})
 	}
-	for _, podCIDR := range b.nodes {
-		addr := podCIDR.Masked().Addr().Next()
+	for _, addr := range b.nodes {
 		if node := netip.PrefixFrom(addr, addr.BitLen()); holds(block, node) {
 			peers = append(peers, networking.NetworkPolicyPeer{IPBlock: &networking.IPBlock{CIDR: node.String()}})
 		}

@@ -19,7 +19,7 @@ import (
 var testBarrier = barrier{
 	original: "shop", namespace: "copy",
 	pods:  []netip.Prefix{netip.MustParsePrefix("10.42.0.0/16"), netip.MustParsePrefix("fd00:42::/56")},
-	nodes: []netip.Prefix{netip.MustParsePrefix("10.42.0.0/24"), netip.MustParsePrefix("fd00:42::/64")},
+	nodes: []netip.Addr{netip.MustParseAddr("10.42.0.1"), netip.MustParseAddr("fd00:42::1")},
 }
 
 // copyWith returns the items of a copy that has a pod, an account, and policies with the given specs.
