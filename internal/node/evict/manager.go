@@ -49,6 +49,11 @@ type Config struct {
 	// Event records an event on the node ("EvictionThresholdMet"). May be nil.
 	Event func(reason, message string)
 
+	// ImageDiskThresholds also apply while HasImageDisk reports that images are on a dedicated file system. An external
+	// runtime reports where its images are only after the node has started. Both may be nil.
+	ImageDiskThresholds []Threshold
+	HasImageDisk        func() bool
+
 	// Thresholds are the eviction thresholds. If nil, the defaults apply.
 	Thresholds   []Threshold
 	Transition   time.Duration
@@ -100,7 +105,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	in := Input{Now: now, Memory: m.memory, Thresholds: m.cfg.Thresholds, Signals: m.signals(node), Transition: m.cfg.Transition, MaxSoftGrace: m.cfg.MaxSoftGrace}
+	in := Input{Now: now, Memory: m.memory, Thresholds: m.thresholds(), Signals: m.signals(node), Transition: m.cfg.Transition, MaxSoftGrace: m.cfg.MaxSoftGrace}
 	var unmeasured error // the node's conditions and the removal of garbage do not depend on the pods' usage
 	if slices.ContainsFunc(m.candidates(), hasDiskLimits) {
 		unmeasured = m.measure(ctx, &in)
@@ -142,6 +147,14 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 		}
 	}
 	return nil
+}
+
+// thresholds returns the thresholds in effect. The conditional ones come last, because Memory identifies each by its index.
+func (m *Manager) thresholds() []Threshold {
+	if len(m.cfg.ImageDiskThresholds) == 0 || m.cfg.HasImageDisk == nil || !m.cfg.HasImageDisk() {
+		return m.cfg.Thresholds
+	}
+	return slices.Concat(m.cfg.Thresholds, m.cfg.ImageDiskThresholds)
 }
 
 func (m *Manager) signals(node *statsapi.NodeStats) map[Signal]Observation {

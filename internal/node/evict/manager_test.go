@@ -80,3 +80,34 @@ func TestPressureIsReportedAndGarbageRemovedWithoutASummary(t *testing.T) {
 		t.Errorf("got %v, DiskPressure %t, reclaimed %t; want the summary's error and both", err, reported, reclaimed)
 	}
 }
+
+func TestImageThresholdsApplyOnceTheImageDiskIsKnown(t *testing.T) {
+	// 12% is between the default thresholds of nodefs and imagefs.
+	disk := &statsapi.FsStats{CapacityBytes: new(uint64(1000)), AvailableBytes: new(uint64(120))}
+	node := &statsapi.NodeStats{Fs: disk, Runtime: &statsapi.RuntimeStats{ImageFs: disk}}
+	var separate, pressure bool
+	m, err := New(Config{
+		Node:     func(context.Context) (*statsapi.NodeStats, error) { return node, nil },
+		Summary:  func(context.Context) (*statsapi.Summary, error) { return &statsapi.Summary{}, nil },
+		Pods:     func() []*v1.Pod { return nil },
+		Evict:    func(*v1.Pod, Eviction) {},
+		Pressure: func(conditions map[v1.NodeConditionType]bool) { pressure = conditions[v1.NodeDiskPressure] },
+		Log:      slog.New(slog.DiscardHandler),
+
+		ImageDiskThresholds: ImageDiskDefaults(Options{}),
+		HasImageDisk:        func() bool { return separate },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, want := range []bool{false, true} {
+		separate = want
+		if err := m.Problem(t.Context()); (err != nil) != want {
+			t.Errorf("separate image disk %t: got the problem %v, want one only with that disk", separate, err)
+		}
+		if err := m.reconcile(t.Context(), time.Now()); err != nil || pressure != want {
+			t.Errorf("separate image disk %t: got DiskPressure %t, want %t (%v)", separate, pressure, want, err)
+		}
+	}
+}

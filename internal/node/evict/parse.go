@@ -60,6 +60,16 @@ func Parse(w Options) ([]Threshold, field.ErrorList) {
 	return out, errs
 }
 
+// ImageDiskDefaults returns the thresholds that SeparateImageFS would add to those of valid options.
+func ImageDiskDefaults(w Options) []Threshold {
+	present, _ := Parse(w)
+	w.SeparateImageFS = true
+	all, _ := Parse(w)
+	return slices.DeleteFunc(all, func(t Threshold) bool {
+		return slices.ContainsFunc(present, func(p Threshold) bool { return p.Signal == t.Signal && p.Soft == t.Soft })
+	})
+}
+
 // isIgnored reports whether a signal is valid but has no effect. As in the kubelet, the thresholds of nodefs or imagefs
 // cover the containers' file system.
 func isIgnored(name string) bool {

@@ -14,7 +14,7 @@ import (
 // It reads the signals itself, so it is accurate before Run has started, and may be called concurrently with Run.
 func (m *Manager) Problem(ctx context.Context) error {
 	if node, err := m.cfg.Node(ctx); err == nil { // an error is ignored here because Run logs it
-		if err := Shortage(m.cfg.Thresholds, m.signals(node)); err != nil {
+		if err := Shortage(m.thresholds(), m.signals(node)); err != nil {
 			advice := "Free some, or lower the threshold with --eviction-hard or in kubelet.yaml"
 			if kept := m.kept(); kept != "" && m.isShortOfDisk(node) {
 				advice += "." + kept
@@ -31,7 +31,7 @@ func (m *Manager) Problem(ctx context.Context) error {
 func (m *Manager) isShortOfDisk(node *statsapi.NodeStats) bool {
 	signals := SignalsOf(node)
 	maps.DeleteFunc(signals, func(s Signal, _ Observation) bool { return signalCondition[s] != v1.NodeDiskPressure })
-	return Shortage(m.cfg.Thresholds, signals) != nil
+	return Shortage(m.thresholds(), signals) != nil
 }
 
 // kept returns a sentence, after a space, that lists what the user can delete, or "".

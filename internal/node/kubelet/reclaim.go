@@ -118,6 +118,7 @@ func (c reclaimConfig) eviction(freeImages func(context.Context) error) evict.Co
 	e.Node, e.Pods, e.Evict, e.Event, e.Log = c.Stats.Node, c.Agent.Pods, c.evict, c.Warn, c.Log
 	e.Releasing = c.Agent.Releasing
 	e.Kept = c.KeptFiles
+	e.HasImageDisk = c.Stats.HasImageDisk
 	e.Summary = func(ctx context.Context) (*statsapi.Summary, error) { return c.Stats.Summary(ctx, false) }
 	e.PodsMemory = func() (evict.Observation, bool) {
 		limit, used, ok := c.Cgroups.AllMemory()

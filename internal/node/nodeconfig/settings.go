@@ -131,10 +131,11 @@ func (s *Settings) authorization(c *kubelet.KubeletConfiguration) field.ErrorLis
 }
 
 func (s *Settings) eviction(c *kubelet.KubeletConfiguration, separateImageFS bool) field.ErrorList {
-	thresholds, errs := evict.Parse(evict.Options{
+	options := evict.Options{
 		Hard: c.EvictionHard, Soft: c.EvictionSoft, SoftGrace: c.EvictionSoftGracePeriod, MinReclaim: c.EvictionMinimumReclaim,
 		KeepDefaults: c.MergeDefaultEvictionSettings != nil && *c.MergeDefaultEvictionSettings, SeparateImageFS: separateImageFS,
-	})
+	}
+	thresholds, errs := evict.Parse(options)
 	if thresholds == nil {
 		thresholds = []evict.Threshold{} // all thresholds are disabled; nil would select the defaults
 	}
@@ -142,6 +143,7 @@ func (s *Settings) eviction(c *kubelet.KubeletConfiguration, separateImageFS boo
 		Thresholds: thresholds, Transition: c.EvictionPressureTransitionPeriod.Duration,
 		MaxSoftGrace: time.Duration(c.EvictionMaxPodGracePeriod) * time.Second,
 	}
+	s.Eviction.ImageDiskThresholds = evict.ImageDiskDefaults(options)
 	for i := range thresholds {
 		t := &thresholds[i]
 		switch {

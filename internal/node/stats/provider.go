@@ -174,13 +174,18 @@ func (p *Provider) Node(context.Context) (*statsapi.NodeStats, error) {
 	return new(nodeStats(in)), nil
 }
 
+// HasImageDisk reports whether images are on another file system than the data directory.
+func (p *Provider) HasImageDisk() bool {
+	return p.cfg.ImagesDir != nil && DifferentFileSystems(p.cfg.DataDir, p.cfg.ImagesDir())
+}
+
 func (p *Provider) addFileSystems(in *Input) error {
 	disk, err := ReadFileSystem(p.cfg.DataDir)
 	if err != nil {
 		return err
 	}
 	in.Disk = &disk
-	if p.cfg.ImagesDir == nil || !DifferentFileSystems(p.cfg.DataDir, p.cfg.ImagesDir()) {
+	if !p.HasImageDisk() {
 		return nil
 	}
 	images, err := ReadFileSystem(p.cfg.ImagesDir())
