@@ -32,6 +32,7 @@ type barrier struct {
 	original, namespace string
 	pods                []netip.Prefix // the cluster's ranges
 	nodes               []netip.Addr   // where the nodes serve DNS and the API, which is inside those ranges
+	doubt               string         // why the policies may have no effect, or "" if all nodes enforce them
 }
 
 // isolate adds a barrier to the items of a copy.
@@ -45,12 +46,41 @@ func (r *restore) isolate(items []item) ([]item, error) {
 	for i := range nodes.Items {
 		b.nodes = append(b.nodes, nodemeta.ClusterAddresses(&nodes.Items[i])...)
 	}
+	b.doubt = enforcementDoubt(nodes.Items)
 
 	items, notice, err := b.apply(items)
-	if err == nil {
-		r.Cluster.Notify.Infof("%s", notice)
+	if err != nil {
+		return nil, err
 	}
-	return items, err
+	r.Cluster.Notify.Infof("%s", notice)
+	if b.doubt != "" {
+		r.Cluster.Notify.Warnf("the copy's pods may still reach those of %s: %s", b.original, b.doubt)
+	}
+	return items, nil
+}
+
+// enforcementDoubt returns why NetworkPolicies may have no effect on some node, or "" if all nodes enforce them.
+func enforcementDoubt(nodes []v1.Node) string {
+	const upToPlugin = "their isolation depends on whether the network plugin enforces NetworkPolicies"
+	if len(nodes) == 0 {
+		return upToPlugin
+	}
+
+	var doubt string
+	for i := range nodes {
+		node := &nodes[i]
+		if gap := nodemeta.PolicyGapOf(node); gap.Scope != "" {
+			return fmt.Sprintf("node %s may not enforce NetworkPolicies, because %s", node.Name, gap.Cause)
+		}
+
+		// A kubelet reports no gap, and a node with an external runtime detects one only while it has pods.
+		isProa := node.Annotations[nodemeta.InternalIP] != ""
+		hasBuiltInRuntime := strings.HasPrefix(node.Status.NodeInfo.ContainerRuntimeVersion, "proa://")
+		if !isProa || !hasBuiltInRuntime {
+			doubt = "on node " + node.Name + ", " + upToPlugin
+		}
+	}
+	return doubt
 }
 
 // apply narrows the policies among the items, and adds its own. All come first, because even a custom resource can start pods.
@@ -86,6 +116,9 @@ func (b barrier) apply(items []item) (_ []item, notice string, _ error) {
 	}
 
 	notice = "The copy's pods cannot connect to those of " + b.original
+	if b.doubt != "" {
+		notice = "The copy's NetworkPolicies allow no connection to the pods of " + b.original
+	}
 	egress := []networking.NetworkPolicyEgressRule{{To: b.narrow(nil)}}
 	if len(unrestricted) > maxAddedPolicies {
 		unrestricted, egress = []metav1.LabelSelector{{}}, nil

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/network/policy"
 )
 
@@ -139,5 +140,41 @@ func TestACopysPoliciesComeFirstAndTheNoticeNamesThem(t *testing.T) {
 	}
 	if !strings.HasSuffix(notice, "kubectl -n copy delete networkpolicy -l proa.dev/copy-of=shop; kubectl -n copy edit networkpolicy p0") {
 		t.Errorf("got the notice %q", notice)
+	}
+}
+
+func TestTheNoticePromisesIsolationOnlyIfAllNodesEnforcePolicies(t *testing.T) {
+	node := func(name, runtimeVersion string, gap nodemeta.Gap) (n v1.Node) {
+		n.Name = name
+		n.Annotations = map[string]string{nodemeta.InternalIP: nodemeta.InternalIPAuto, nodemeta.PolicyGap: gap.Annotation()}
+		n.Status.NodeInfo.ContainerRuntimeVersion = runtimeVersion
+		return n
+	}
+	builtIn := node("a", "proa://1", nodemeta.Gap{})
+	external := node("b", "containerd://2", nodemeta.Gap{})
+	bypassed := node("c", "proa://1", nodemeta.Gap{Scope: nodemeta.GapAll, Cause: "of macvlan"})
+	kubelet := node("d", "proa://1", nodemeta.Gap{})
+	kubelet.Annotations = nil
+
+	for name, c := range map[string]struct {
+		nodes []v1.Node
+		want  string
+	}{
+		"enforced":            {[]v1.Node{builtIn}, ""},
+		"no nodes":            {nil, "depends on whether the network plugin"},
+		"an external runtime": {[]v1.Node{external, builtIn}, "on node b, their isolation depends"},
+		"a kubelet":           {[]v1.Node{builtIn, kubelet}, "on node d, their isolation depends"},
+		"a reported gap":      {[]v1.Node{external, bypassed}, "node c may not enforce NetworkPolicies, because of macvlan"},
+	} {
+		b := testBarrier
+		b.doubt = enforcementDoubt(c.nodes)
+		if !strings.Contains(b.doubt, c.want) {
+			t.Errorf("%s: got the doubt %q, want %q", name, b.doubt, c.want)
+		}
+
+		_, notice, err := b.apply(copyWith(t))
+		if isEnforced := c.want == ""; err != nil || strings.Contains(notice, "cannot connect") != isEnforced {
+			t.Errorf("%s: got the notice %q, want a promise: %t (%v)", name, notice, isEnforced, err)
+		}
 	}
 }
