@@ -109,11 +109,16 @@ type node struct {
 
 func newNode(t *testing.T) *node {
 	hosttest.NeedRoot(t)
+	must(0, cgroup.PrepareRoot()) // as a server does before it guards its sockets
 	t.Parallel()
 	n := &node{T: t, layout: must(layout.For(t.TempDir())), cgroups: must(cgroup.Detect())}
 	n.pause = filepath.Join(n.layout.Data, "pause")
-	if out, err := exec.Command("sh", "../../../runtime/pause/build.sh", n.pause).CombinedOutput(); err != nil {
-		t.Fatalf("build pause: %v\n%s", err, out)
+	provide := exec.Command("sh", "../../../runtime/pause/build.sh", n.pause)
+	if prebuilt := os.Getenv("PROA_KEEPER_PROGRAMS"); prebuilt != "" {
+		provide = exec.Command("cp", filepath.Join(prebuilt, "pause"), n.pause) // tests write a marker next to it
+	}
+	if out, err := provide.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", provide, err, out)
 	}
 	must(0, os.MkdirAll(n.layout.Run, 0o700))
 	t.Cleanup(func() {
