@@ -59,10 +59,15 @@ func goTests(group, dir, wrapper, tests string) suite {
 	return suite{
 		name:  group + "/" + pkg,
 		build: []string{"test", "-c", "-vet=off", "-o", binary, "./" + dir},
-		script: fmt.Sprintf("install %s /usr/local/bin; %s env --chdir /src/%s PROA_KEEPER_PROGRAMS=/usr/local/bin /usr/local/bin/%s -test.v -test.timeout 20m -test.run %s",
+		script: loadModules + fmt.Sprintf("install %s /usr/local/bin; %s env --chdir /src/%s "+
+			"PROA_KEEPER_PROGRAMS=/usr/local/bin /usr/local/bin/%s -test.v -test.timeout 20m -test.run %s",
 			binary, wrapper, dir, path.Base(binary), quote("^(Test|Fuzz)("+tests+")$")),
 	}
 }
+
+// loadModules loads br_netfilter, as hack/setup.sh does, and loop, which CI's kernel has built in. A container gets only
+// the loop devices that exist when it starts.
+const loadModules = "modprobe -a br_netfilter loop\n"
 
 // asInCI runs a command in a new container with the options of .github/workflows/ci.yml, and the VM's programs and modules.
 // As there, the command is isolated and must leave nothing behind.
