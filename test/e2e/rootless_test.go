@@ -45,7 +45,10 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 		u.root("rm -rf --one-file-system " + dir)
 		u.root(u.cgroups.Remove)
 	})
-	u.root(fmt.Sprintf("chmod 755 %s && useradd --create-home --home-dir %s --shell /bin/sh %s && cp -r %s %[1]s/bin", dir, u.home, u.name, filepath.Dir(shared.Binary)))
+	u.root(fmt.Sprintf("chmod 755 %s && useradd --create-home --home-dir %s --shell /bin/sh %s", dir, u.home, u.name))
+	// Other suites leave gigabytes of tools and images in the same directory.
+	const built = "proa proa-keeper pause quickstart.tar gateway-api.yaml"
+	u.root(fmt.Sprintf("mkdir %s/bin && cd %s && cp %s %[1]s/bin", dir, filepath.Dir(shared.Binary), built))
 	if info, err := os.Stat("/dev/net/tun"); err != nil || info.Mode().Perm() != 0o666 {
 		u.root("chmod 666 /dev/net/tun")
 		t.Cleanup(func() { u.root(fmt.Sprintf("chmod %o /dev/net/tun", info.Mode().Perm())) })
