@@ -65,7 +65,7 @@ func commands(d desk) {
 }
 
 func copies(d desk) {
-	d.Expect("^my backup is written.*600", "proa backup --name dev 'my backup'; stat -c %a 'my backup'")
+	d.Expect("^(not in the backup: [^\n]*\n)+my backup is written.*600", "proa backup --name dev 'my backup'; stat -c %a 'my backup'")
 	d.Expect("precious", "echo precious >notes; fails proa backup --name dev notes; cat notes")
 	d.Expect(`context "proa-copy".*web +1/1`, "proa up --name copy --from dev; kubectl get pods; proa down --purge --name copy")
 	d.Expect("proa up --name back.*context .proa-back.*pod/web",
