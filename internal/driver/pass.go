@@ -112,19 +112,23 @@ func (s *session) pass(ctx context.Context, line handle.Command, env ...string) 
 	return s.run(ctx, command, std)
 }
 
-// runAndDownload withholds the command's report until its files have arrived.
+// runAndDownload withholds the command's report until its files have arrived. A command that prints a report has written
+// them even if it then fails, as a backup does that lacks a hostPath volume.
 func (s *session) runAndDownload(ctx context.Context, command link.Command, in io.Reader, files map[string]string) error {
 	var report strings.Builder
-	if err := s.run(ctx, command, streams{in: in, out: s.translated(&report)}); err != nil {
-		return err
+	runErr := s.run(ctx, command, streams{in: in, out: s.translated(&report)})
+	failedAfterWriting := errors.As(runErr, new(handle.ExitCode)) && report.Len() > 0
+	if runErr != nil && !failedAfterWriting {
+		return runErr
 	}
+
 	for remote, local := range files {
 		if err := s.Download(ctx, remote, local); err != nil {
 			return fmt.Errorf("%s was not written: %w", local, err)
 		}
 	}
 	_, err := fmt.Fprint(s.cluster.Out, report.String())
-	return err
+	return cmp.Or(err, runErr)
 }
 
 // readsAnyFile reports whether root may name another user's file as an operand, as it may on the host.

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/proa-project/proa/internal/cluster/handle"
 	"github.com/proa-project/proa/internal/cluster/handle/link"
 )
 
@@ -58,6 +60,33 @@ func TestStreamsPassThroughTheContainerUnchanged(t *testing.T) {
 		s := echoSession(t, Client{In: strings.NewReader(input), Out: &out, Err: io.Discard})
 		if err := s.pass(t.Context(), parseLine(t, strings.Fields(typed))); err != nil || out.String() != want {
 			t.Errorf("%s: got %q, %v", typed, &out, err)
+		}
+	}
+}
+
+func TestAFailedCommandDeliversOnlyTheFileThatItHasReported(t *testing.T) {
+	respond := func(text string, code int) link.Handler {
+		return func(_ context.Context, _ []byte, data ssh.Channel) (any, error) {
+			_, err := io.WriteString(data, text)
+			return code, err
+		}
+	}
+
+	local := filepath.Join(newHome(t), "backup")
+	for report, want := range map[string]string{"it is written\n": "new", "": "old"} {
+		check(t, os.WriteFile(local, []byte("old"), 0o600))
+		var out bytes.Buffer
+		handlers := map[link.Op]link.Handler{link.OpRun: respond(report, 1), link.OpGet: respond("new", 0)}
+		s := sessionWith(t, Client{Out: &out, Err: io.Discard}, handlers)
+
+		err := s.runAndDownload(t.Context(), s.cluster.command("backup"), nil, map[string]string{"remote": local})
+		if !errors.Is(err, handle.ExitCode(1)) || out.String() != report {
+			t.Errorf("got %v and the report %q, want exit code 1 and %q", err, &out, report)
+		}
+		got, err := os.ReadFile(local)
+		check(t, err)
+		if string(got) != want {
+			t.Errorf("after the report %q, the file has %q, want %q", report, got, want)
 		}
 	}
 }
