@@ -58,7 +58,7 @@ func TestUpstreamSettings(t *testing.T) {
 	nodePorts := harness.TenPorts(t)
 	c.Args = append(c.Args, "--node-name=server", fmt.Sprintf("--service-node-port-range=%d-%d", nodePorts, nodePorts+9),
 		"--enable-admission-plugins=AlwaysPullImages,OwnerReferencesPermissionEnforcement", "--disable-admission-plugins=Priority",
-		"--node-monitor-grace-period=12s", "--default-not-ready-toleration-seconds=200", "--default-unreachable-toleration-seconds=1")
+		"--default-not-ready-toleration-seconds=200", "--default-unreachable-toleration-seconds=1")
 	s := configured{localNodes{onCluster(t, c), "server"}}
 	s.do("node", "add", "agent")
 	s.apply(busybox("web", httpd, "  nodeName: server") + "---" + busybox("asks", shell, "  nodeName: agent"))
@@ -70,7 +70,6 @@ func TestUpstreamSettings(t *testing.T) {
 	s.customFiles()
 	s.corefileForCoreDNS()
 	s.schedulerProfiles()
-	s.nodeFailure()
 }
 
 func (s configured) admission() {
@@ -200,8 +199,24 @@ spec:
 	})
 }
 
-func (s configured) nodeFailure() {
-	s.contains(s.kubectl("get", "node", "agent", "-o", "yaml"), "proa.dev/heartbeat-interval: 3s")
+// This test has a dedicated cluster, because with these settings a stall of the host evicts any pod.
+func TestShortNodeGracePeriod(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.Args = append(c.Args, "--node-name=server", "--node-monitor-grace-period=12s", "--default-unreachable-toleration-seconds=1")
+	s := localNodes{onCluster(t, c), "server"}
+	s.do("node", "add", "agent")
+	s.awaitOutput([]string{"get", "node", "agent", "-o", "yaml"}, "proa.dev/heartbeat-interval: 3s")
+
+	// The pod tolerates a stall until its node has stopped. The toleration is unlimited, because a countdown cannot be shortened.
+	const tolerant = "  tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute}]"
+	s.apply(busybox("running", untilStopped, "  nodeName: agent\n"+tolerant))
+	s.ready("running")
 	s.do("node", "stop", "agent")
-	s.await("asks", "is evicted", func(p *v1.Pod) bool { return p.DeletionTimestamp != nil })
+	s.kubectl("patch", "pod", "running", "--type=json", "-p", `[{"op": "add", "path": "/spec/tolerations/0/tolerationSeconds", "value": 1}]`)
+	s.apply(busybox("defaulted", untilStopped, "  nodeName: agent"))
+
+	for _, name := range []string{"running", "defaulted"} {
+		s.await(name, "is evicted", func(p *v1.Pod) bool { return p.DeletionTimestamp != nil })
+	}
 }
