@@ -114,9 +114,15 @@ func TestCrashLoopIsShown(t *testing.T) {
 	f.start()
 	f.create(pod("web", v1.Container{Name: "app"}))
 	f.eventually("CrashLoopBackOff", func() bool {
-		w := firstWaiting(f.get("web"))
-		return w != nil && w.Reason == "CrashLoopBackOff" &&
-			w.Message == "back-off 10s restarting failed container=app pod=web_default(uid-web)"
+		p := f.get("web")
+		w := firstWaiting(p)
+		if w == nil || w.Reason != "CrashLoopBackOff" || p.Status.ContainerStatuses[0].RestartCount == 0 {
+			return false
+		}
+
+		// On a busy host, the first backoff may be over by now.
+		delay := 10 * time.Second << (p.Status.ContainerStatuses[0].RestartCount - 1)
+		return w.Message == fmt.Sprintf("back-off %s restarting failed container=app pod=web_default(uid-web)", delay)
 	})
 }
 

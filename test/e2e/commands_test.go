@@ -99,8 +99,7 @@ spec:
 		name = s.kubectl("get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}")
 		return name != ""
 	})
-	s.contains(s.waiting(name, "CrashLoopBackOff"), "back-off 10s restarting failed container=c pod="+name)
-	last := s.pod(name).Status.ContainerStatuses[0].LastTerminationState.Terminated
+	last := s.crashLoops(name)
 	if last == nil || last.ExitCode != 0 || last.Reason != "Completed" {
 		t.Errorf("last state %v", last)
 	}

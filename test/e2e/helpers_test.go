@@ -165,6 +165,23 @@ func (s *session) waiting(name, reason string) string {
 	return message
 }
 
+// crashLoops waits until a pod's only container, c, is in CrashLoopBackOff, checks the message, and returns the last exit.
+// The delay is 10s after the first restart and doubles with each further one, so the check holds whenever the test looks.
+func (s *session) crashLoops(name string) *v1.ContainerStateTerminated {
+	s.Helper()
+	status := s.await(name, "waits with CrashLoopBackOff", func(p *v1.Pod) bool {
+		all := p.Status.ContainerStatuses
+		return len(all) == 1 && all[0].State.Waiting != nil && all[0].State.Waiting.Reason == "CrashLoopBackOff"
+	}).Status.ContainerStatuses[0]
+	if status.RestartCount == 0 {
+		s.Fatalf("pod %s backs off before its first restart, which must be immediate", name)
+	}
+
+	delay := min(10*time.Second<<(status.RestartCount-1), 5*time.Minute)
+	s.contains(status.State.Waiting.Message, fmt.Sprintf("back-off %s restarting failed container=c pod=%s_%s", delay, name, s.namespace))
+	return status.LastTerminationState.Terminated
+}
+
 func condition(p *v1.Pod, kind v1.PodConditionType) v1.ConditionStatus {
 	for _, c := range p.Status.Conditions {
 		if c.Type == kind {

@@ -50,10 +50,7 @@ func TestCrashLoop(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	s.apply(busybox("crash", "echo here; exit 3", ""))
-	message := s.waiting("crash", "CrashLoopBackOff")
-	s.contains(message, "back-off 10s restarting failed container=c pod=crash_"+s.namespace)
-	p := s.pod("crash")
-	last := p.Status.ContainerStatuses[0].LastTerminationState.Terminated
+	last := s.crashLoops("crash")
 	if last == nil || last.ExitCode != 3 || last.Reason != "Error" {
 		t.Errorf("last state %v", last)
 	}
