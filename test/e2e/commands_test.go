@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,9 +17,16 @@ kind: ConfigMap
 metadata: {name: settings, namespace: NAMESPACE}
 data: {a: "1", with-dash: "2"}
 `)
-	s.until("the service has its address", func() bool {
-		return s.kubectl("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}") != ""
+
+	// The node watches Services and pods separately, and a container's environment is fixed at its start.
+	probeCount := 0
+	s.until("the node has seen the Service", func() bool {
+		probeCount++
+		name := fmt.Sprint("probe-", probeCount)
+		s.apply(busybox(name, `test -n "$WEB_SERVICE_HOST"`, "  restartPolicy: Never"))
+		return s.ended(name).Status.Phase == v1.PodSucceeded
 	})
+
 	const all = ", env: [{name: FROM, value: pod}], envFrom: [{prefix: P_, configMapRef: {name: settings}}]"
 	s.apply(strings.ReplaceAll(`
 apiVersion: v1

@@ -52,7 +52,18 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: app, namespace: team}
 spec: {minAvailable: 1, selector: {matchLabels: {app: app}}}
-` + workload{kind: "Deployment", name: "app"}.manifest())
+`)
+
+	// Admission reads the LimitRange and the quota's status from caches. A pod that overtakes them has no limit, or is not charged.
+	dryRun := []string{"run", "probe", "--image=busybox:1.28", "--dry-run=server"}
+	s.shows("32Mi", append(dryRun, "-o", "jsonpath={.spec.containers[0].resources.limits.memory}")...)
+	s.until("the quota is enforced", func() bool {
+		const large = `{"spec": {"containers": [{"name": "c", "image": "busybox:1.28", "resources": {"limits": {"memory": "64Mi"}}}]}}`
+		out, err := s.cluster.Kubectl(t.Context(), append(dryRun, "-n", s.namespace, "--overrides", large)...)
+		return err != nil && strings.Contains(out, "exceeded quota: q")
+	})
+
+	s.apply(workload{kind: "Deployment", name: "app"}.manifest())
 	before := s.settled("app", 1)[0]
 	s.contains(s.rejected("run", "extra", "--image=busybox:1.28"), "exceeded quota: q, requested: limits.memory=32Mi")
 

@@ -79,9 +79,14 @@ func TestReplicaSetAdoptsReplacesAndCascades(t *testing.T) {
 	s.await("app", "is adopted", func(p *v1.Pod) bool { return metav1.GetControllerOf(p) != nil })
 	older := s.settled("app", 2)[1]
 
+	// The controller sees changes of pods in order, so the replacement shows that it has seen the annotation.
+	s.kubectl("annotate", "pod", older.Name, v1.PodDeletionCost+"=-1")
 	s.kubectl("delete", "pod", "app")
 	s.settled("app", 2)
-	s.kubectl("annotate", "pod", older.Name, v1.PodDeletionCost+"=-1")
+
+	// Readiness outranks the cost, so the controller must have seen that too. The new generation rules out an old status.
+	s.kubectl("patch", "replicaset", "app", "-p", `{"spec": {"minReadySeconds": 1}}`)
+	s.shows("2 2", "get", "replicaset", "app", "-o", "jsonpath={.status.observedGeneration} {.status.readyReplicas}")
 	s.kubectl("scale", "replicaset", "app", "--replicas=1")
 	kept := s.settled("app", 1)[0]
 	if kept.UID == older.UID {
