@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -59,15 +60,25 @@ func TestEnvtestServesTheSelectedVersion(t *testing.T) {
 	}
 }
 
+// freePorts reserves ports above the ephemeral range, where no connection of another test can take them. It follows the
+// protocol of proa's internal/sys/porttest, which this module cannot import.
 func freePorts(t *testing.T, n int) (ports []string) {
 	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+	for number := 61000; number <= 65535 && len(ports) < n; number++ {
+		port := strconv.Itoa(number)
+		reservation, err := net.ListenPacket("unixgram", "@proa-test-port-"+port)
 		if err != nil {
-			t.Fatal(err)
+			continue
 		}
-		defer l.Close() // deferred, so that all ports are distinct
-		ports = append(ports, strings.TrimPrefix(l.Addr().String(), "127.0.0.1:"))
+		t.Cleanup(func() { reservation.Close() })
+
+		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil {
+			l.Close()
+			ports = append(ports, port)
+		}
+	}
+	if len(ports) < n {
+		t.Fatalf("%d ports are free, want %d", len(ports), n)
 	}
 	return ports
 }

@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/hosttest"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 // peersFor returns the keys of a member whose cluster has its CA in dir, and a listener.
@@ -24,10 +24,7 @@ func peersFor(t *testing.T, dir string) (*Peers, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := porttest.Listen(t)
 	return &Peers{CAFile: files.CA, CertFile: files.Cert, KeyFile: files.Key, ServerName: pki.EtcdServerName, TLS: config, Listener: l}, "https://" + l.Addr().String()
 }
 

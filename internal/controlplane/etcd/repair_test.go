@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 func must(t *testing.T, err error) {
@@ -27,8 +29,7 @@ func must(t *testing.T, err error) {
 // relisten returns the configuration with a new listener, and its URL.
 func relisten(t *testing.T, c Config) (Config, string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	l := porttest.Listen(t)
 	peers := *c.Peers
 	peers.Listener, c.Peers = l, &peers
 	return c, "https://" + l.Addr().String()

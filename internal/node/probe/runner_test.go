@@ -26,6 +26,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/proa-project/proa/internal/config/kubeversion"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -100,10 +101,7 @@ func TestHTTPProbe(t *testing.T) {
 }
 
 func TestTCPProbe(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := porttest.Listen(t)
 	port := portOf(t, listener.Addr())
 	if a := tcpProbe(context.Background(), "127.0.0.1", port, time.Second); a.verdict != Success {
 		t.Errorf("open: %v", a)
@@ -242,10 +240,7 @@ func TestHangingProbesDelayNoOthers(t *testing.T) {
 
 // TestReadyAsSoonAsItListens is what makes a pod Ready in milliseconds: the port opens after the first attempt.
 func TestReadyAsSoonAsItListens(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := porttest.Listen(t)
 	address := listener.Addr().String()
 	port := portOf(t, listener.Addr())
 	listener.Close()

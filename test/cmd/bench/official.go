@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/keyutil"
 
+	"github.com/proa-project/proa/internal/sys/porttest"
 	"github.com/proa-project/proa/test/lib/cluster"
 )
 
@@ -33,7 +34,7 @@ func (s *officialServer) start(ctx context.Context, c *cluster.Cluster) (kuberne
 	if err != nil {
 		return nil, err
 	}
-	ports, err := cluster.FreePorts(3)
+	ports, err := porttest.FreePorts(3)
 	key, errKey := keyutil.MakeEllipticPrivateKeyPEM() // for the tokens of service accounts
 	err = errors.Join(err, errKey, os.WriteFile(filepath.Join(s.dir, "ca.pem"), config.CAData, 0o600), os.WriteFile(filepath.Join(s.dir, "key.pem"), key, 0o600))
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/proa-project/proa/internal/sys/checkout"
-	"github.com/proa-project/proa/test/lib/cluster"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 // toolSide is a cluster with its own kubectl, and a pod that serves its root directory on port 80.
@@ -137,7 +137,7 @@ func (s *toolSide) start(ctx context.Context, b *bench, dir string) (err error) 
 		return err
 	}
 
-	port, err := cluster.FreePort()
+	port, err := porttest.FreePort()
 	if err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/node/cgroup"
 	"github.com/proa-project/proa/internal/sys/checkout"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 // Cluster is a dedicated proa instance for a test.
@@ -63,7 +64,7 @@ func New(dir string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	port, err := FreePort()
+	port, err := porttest.FreePort()
 	if err != nil {
 		return nil, err
 	}

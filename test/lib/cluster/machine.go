@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 // Machine simulates another host with a network namespace that has one link, to the real host. It shares the host's
@@ -24,7 +25,7 @@ type Machine struct {
 func NewMachine(name string) (*Machine, error) {
 	// 198.18.0.0/15 is reserved for benchmarking (RFC 2544). Each Machine gets four addresses.
 	// The search starts at a hash, which avoids the links that a killed test has left behind.
-	n, err := Reserve("link", int(nameHash(name)%16000), 1<<14-1, func(int) bool { return true })
+	n, err := porttest.Reserve("link", int(nameHash(name)%16000), 1<<14-1, func(int) bool { return true })
 	if err != nil {
 		return nil, err
 	}

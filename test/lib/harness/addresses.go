@@ -9,21 +9,19 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/proa-project/proa/internal/network/netdump"
-	"github.com/proa-project/proa/test/lib/cluster"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 // Port returns a TCP port of the real host that no other test has.
 func Port(t testing.TB) int {
 	t.Helper()
-	port, err := cluster.FreePort()
-	Check(t, err)
-	return port
+	return porttest.Port(t)
 }
 
 // NodePort is like Port for a Service's node port. Clusters allocate from this part of the range last.
 func NodePort(t testing.TB) int {
 	t.Helper()
-	port, err := cluster.Reserve("port", 30000, 30085, cluster.PortIsFree)
+	port, err := porttest.Reserve("port", 30000, 30085, porttest.PortIsFree)
 	Check(t, err)
 	return port
 }
@@ -31,7 +29,7 @@ func NodePort(t testing.TB) int {
 // TenPorts returns the first of ten consecutive ports that no other test has. It is a multiple of ten.
 func TenPorts(t testing.TB) int {
 	t.Helper()
-	block, err := cluster.Reserve("ports", 2100, 2199, func(int) bool { return true })
+	block, err := porttest.Reserve("ports", 2100, 2199, func(int) bool { return true })
 	Check(t, err)
 	return 10 * block
 }
@@ -44,7 +42,7 @@ func Range(t testing.TB) netip.Prefix {
 	Check(t, err)
 
 	prefix := func(n int) netip.Prefix { return netip.MustParsePrefix(fmt.Sprintf("10.%d.0.0/16", n)) }
-	n, err := cluster.Reserve("range", 200, 253, func(n int) bool {
+	n, err := porttest.Reserve("range", 200, 253, func(n int) bool {
 		return !slices.ContainsFunc(routes, func(r netlink.Route) bool {
 			return r.Dst != nil && prefix(n).Contains(netip.MustParsePrefix(r.Dst.String()).Addr())
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/handle/link"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 func succeed(t *testing.T, errs ...error) {
@@ -86,9 +87,9 @@ func TestTheProxysPortFollowsTheSetting(t *testing.T) {
 	client := connectClient(t, func(_ context.Context, port []byte, data ssh.Channel) (any, error) {
 		return fmt.Fprintf(data, "\x00127.0.0.1:%s", port)
 	})
-	port, err := link.FreePort()
+	port := uint16(porttest.Port(t))
 	dir, address, ports := t.TempDir(), fmt.Sprint("127.0.0.1:", port), proxyPorts{}
-	succeed(t, err, httpproxy.Settings{HTTPS: address}.Save(httpproxy.Path(dir)))
+	succeed(t, httpproxy.Settings{HTTPS: address}.Save(httpproxy.Path(dir)))
 
 	ports.update(client, dir)
 	conn, err := net.Dial("tcp", address)

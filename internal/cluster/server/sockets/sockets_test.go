@@ -17,6 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 	"github.com/proa-project/proa/internal/sys/heldsocket"
 	"github.com/proa-project/proa/internal/sys/hostnet"
+	"github.com/proa-project/proa/internal/sys/porttest"
 )
 
 func TestMain(m *testing.M) { keepertest.Main(m) }
@@ -71,12 +72,7 @@ func (s *server) awaitHeld(port int) {
 // hold listens, and leaves the socket to the Set.
 func (s *server) hold(group string) (port int) {
 	s.t.Helper()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	port = free.Addr().(*net.TCPAddr).Port
-	free.Close()
+	port = porttest.Port(s.t)
 	s.listen(group, "127.0.0.1", port).Close()
 	return port
 }

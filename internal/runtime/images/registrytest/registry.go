@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 	"github.com/proa-project/proa/internal/sys/hosttest"
+	"github.com/proa-project/proa/internal/sys/porttest"
 	"golang.org/x/crypto/bcrypt"
 )
 
@@ -56,27 +56,15 @@ func Start(t testing.TB, opts Options) *Registry {
 
 // Run starts a registry. Call Close to stop it and remove its files.
 func Run(opts Options) (*Registry, error) {
-	var err error
-	// Retry, because another process may take the chosen port before the registry binds it.
-	for range 3 {
-		var r *Registry
-		if r, err = run(opts); err == nil {
-			return r, nil
-		}
+	port, err := porttest.FreePort()
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
-}
-
-func run(opts Options) (*Registry, error) {
 	dir, err := os.MkdirTemp("", "proa-registry-")
 	if err != nil {
 		return nil, err
 	}
-	r := &Registry{opts: opts, dir: dir, done: make(chan struct{})}
-	if r.Host, err = freeAddress(); err != nil {
-		r.Close()
-		return nil, err
-	}
+	r := &Registry{Host: fmt.Sprint("127.0.0.1:", port), opts: opts, dir: dir, done: make(chan struct{})}
 	if err := r.configure(); err != nil {
 		r.Close()
 		return nil, err
@@ -91,15 +79,6 @@ func run(opts Options) (*Registry, error) {
 		return nil, fmt.Errorf("docker-registry: %w\n%s", err, r.log.String())
 	}
 	return r, nil
-}
-
-func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	defer l.Close()
-	return l.Addr().String(), nil
 }
 
 func (r *Registry) configure() error {
