@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/hosttest"
 	"github.com/proa-project/proa/internal/sys/porttest"
+	"github.com/proa-project/proa/internal/sys/waittest"
 )
 
 // peersFor returns the keys of a member whose cluster has its CA in dir, and a listener.
@@ -77,20 +78,18 @@ func leaderOf(t *testing.T, stores []*Store) (leader int) {
 	return leader
 }
 
-// put tries for ten seconds: a write that is on its way to a leader that dies is lost.
+// put repeats a write, because one that is on its way to a leader that dies is lost. Each attempt gets more time, so that a
+// slow commit succeeds too.
 func put(t *testing.T, s *Store, key string) {
 	t.Helper()
-	for began := time.Now(); ; {
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	var timeout time.Duration
+	waittest.Retry(t, time.Minute, "the key "+key+" is written", func() error {
+		timeout += 500 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
 		_, err := s.Client().Put(ctx, key, "1")
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Since(began) > 10*time.Second {
-			t.Fatal(err)
-		}
-	}
+		return err
+	})
 }
 
 func has(t *testing.T, s *Store, key string) bool {

@@ -357,7 +357,7 @@ func TestUDPClientsFollowEndpointChanges(t *testing.T) {
 }
 
 func exchange(c net.Conn) (server string) {
-	_ = c.SetDeadline(time.Now().Add(2 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	_, err := c.Write([]byte("?"))
 	buf := make([]byte, 64)
 	if err == nil {

@@ -11,18 +11,23 @@ import (
 // TestShortCommandIsPrintedOnce makes the requests of `kubectl run --attach` (kubectl 1.37) for a
 // command that exits before kubectl can attach to it.
 func TestShortCommandIsPrintedOnce(t *testing.T) {
-	for time.Now().Nanosecond() > int(500*time.Millisecond) { // all of this must happen within one second
+	for time.Now().Nanosecond() > int(500*time.Millisecond) { // the output could only repeat within one second
 		time.Sleep(10 * time.Millisecond)
 	}
+	const path = "/containerLogs/ns/p/c"
+	sinceThisSecond := func() string {
+		return path + "?sinceTime=" + url.QueryEscape(time.Now().UTC().Truncate(time.Second).Format(time.RFC3339))
+	}
+	sinceStart := sinceThisSecond() // the same as since, unless the host stalls
+
 	r := newRig(t, crifake.Program{Stdout: []string{"Linux"}})
 	r.runtime.Exit(r.id, 0)
 	time.Sleep(2 * writeDelay) // a client is slower than that
-	const path = "/containerLogs/ns/p/c"
 	if code, body := r.get(path); code != 200 || body != "Linux" {
 		t.Fatalf("first read: %d %q", code, body)
 	}
-	since := path + "?sinceTime=" + url.QueryEscape(time.Now().UTC().Truncate(time.Second).Format(time.RFC3339))
-	if _, body := r.get(since); body != "Linux" {
+	since := sinceThisSecond()
+	if _, body := r.get(sinceStart); body != "Linux" {
 		t.Errorf("a read since this second that follows no attach: %q", body)
 	}
 	if code, body := r.get("/attach/ns/p/c?output=1"); code == 200 {

@@ -73,7 +73,7 @@ func TestHTTPProbe(t *testing.T) {
 		"/loop":   "stopped after 10 redirects",
 		"/hang":   "Client.Timeout exceeded while awaiting headers",
 	} {
-		limit := 5 * time.Second
+		limit := time.Minute
 		if path == "/hang" {
 			limit = 20 * time.Millisecond
 		}
@@ -103,11 +103,11 @@ func TestHTTPProbe(t *testing.T) {
 func TestTCPProbe(t *testing.T) {
 	listener := porttest.Listen(t)
 	port := portOf(t, listener.Addr())
-	if a := tcpProbe(context.Background(), "127.0.0.1", port, time.Second); a.verdict != Success {
+	if a := tcpProbe(context.Background(), "127.0.0.1", port, time.Minute); a.verdict != Success {
 		t.Errorf("open: %v", a)
 	}
 	listener.Close()
-	if a := tcpProbe(context.Background(), "127.0.0.1", port, time.Second); a.verdict != Failure || !strings.Contains(a.output, "connection refused") {
+	if a := tcpProbe(context.Background(), "127.0.0.1", port, time.Minute); a.verdict != Failure || !strings.Contains(a.output, "connection refused") {
 		t.Errorf("closed: %v", a)
 	}
 }

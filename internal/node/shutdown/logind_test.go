@@ -49,9 +49,12 @@ func bus(t *testing.T) func() *dbus.Conn {
 // whose end it sees when the lock is let go.
 type logind struct {
 	conn       *dbus.Conn
-	locks      chan *os.File
+	locks      chan inhibitor
 	properties *prop.Properties
 }
+
+// inhibitor is a pipe whose reader sees EOF once the lock is released. The test closes sent when the client has its copy.
+type inhibitor struct{ reader, sent *os.File }
 
 func (l *logind) Inhibit(what, who, _, mode string) (dbus.UnixFD, *dbus.Error) {
 	if what != "shutdown" || who != "proa" || mode != "delay" {
@@ -62,14 +65,13 @@ func (l *logind) Inhibit(what, who, _, mode string) (dbus.UnixFD, *dbus.Error) {
 		return 0, dbus.MakeFailedError(err)
 	}
 	fd := dbus.UnixFD(w.Fd())
-	time.AfterFunc(time.Second, func() { _ = w.Close() }) // the bus has its own by then
-	l.locks <- r
+	l.locks <- inhibitor{r, w}
 	return fd, nil
 }
 
 func startLogind(t *testing.T, conn *dbus.Conn) *logind {
 	t.Helper()
-	l := &logind{conn: conn, locks: make(chan *os.File, 4)}
+	l := &logind{conn: conn, locks: make(chan inhibitor, 4)}
 	if err := conn.Export(l, login1Path, login1Manager); err != nil {
 		t.Fatal(err)
 	}
@@ -109,9 +111,11 @@ func TestShutdownIsInhibitedUntilPodsTerminate(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- l.Run(ctx) }()
 
-	lock := <-server.locks
+	first := <-server.locks
+	lock := first.reader
 	server.prepare(t, true)
 	<-begun
+	_ = first.sent.Close()
 	_ = lock.SetReadDeadline(time.Now().Add(1500 * time.Millisecond))
 	if _, err := lock.Read(make([]byte, 1)); !os.IsTimeout(err) {
 		t.Errorf("the lock was released before the pods had terminated: %v", err)
@@ -123,7 +127,8 @@ func TestShutdownIsInhibitedUntilPodsTerminate(t *testing.T) {
 	}
 	server.prepare(t, false)
 	<-resumed
-	<-server.locks // is taken again
+	second := <-server.locks // is taken again
+	defer second.sent.Close()
 	cancel()
 	if err := <-done; err != context.Canceled {
 		t.Error(err)

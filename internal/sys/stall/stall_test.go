@@ -6,13 +6,18 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestOnlyAStalledServerEndsARequest(t *testing.T) {
+	synctest.Test(t, testStalledServer)
+}
+
+func testStalledServer(t *testing.T) {
 	const limit = 300 * time.Millisecond
 	errStalled := errors.New("stalled")
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for sent := 0; r.URL.Path != "/no-headers" && r.Context().Err() == nil; sent++ {
 			_, _ = io.WriteString(w, "x")
 			w.(http.Flusher).Flush()
@@ -26,14 +31,13 @@ func TestOnlyAStalledServerEndsARequest(t *testing.T) {
 		}
 		<-r.Context().Done()
 	}))
-	defer server.Close()
 
 	for path, c := range map[string]struct {
 		total time.Duration
 		want  error
 	}{"/no-headers": {0, errStalled}, "/no-body": {0, errStalled}, "/slow": {0, nil}, "/endless": {limit, errStalled}} {
 		client := http.Client{Transport: Transport{Next: server.Client().Transport, Limit: limit, Total: c.total, Cause: errStalled}}
-		resp, err := client.Get(server.URL + path)
+		resp, err := client.Get("http://server" + path)
 		if err == nil {
 			_, err = io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
