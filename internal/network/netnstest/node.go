@@ -213,10 +213,26 @@ func (n *Node) Serve(path, name, addr string) {
 	})
 }
 
-// Ask connects over TCP and returns the server's name and the client address that the server observed.
+// Ask connects over TCP and returns the server's name and the client address that the server observed. It waits long
+// enough for a busy host, so the connection must be accepted or refused. Use Try for one that may be dropped.
 func Ask(from, addr string) (server, seen string, err error) {
+	return ask(from, addr, time.Minute)
+}
+
+// Try is like Ask, but returns only the error. Unless the caller expects a connection, it waits only briefly: a busy
+// host cannot make a dropped connection succeed.
+func Try(from, addr string, expectConnection bool) error {
+	timeout := 500 * time.Millisecond
+	if expectConnection {
+		timeout = time.Minute
+	}
+	_, _, err := ask(from, addr, timeout)
+	return err
+}
+
+func ask(from, addr string, timeout time.Duration) (server, seen string, err error) {
 	err = Inside(from, func() error {
-		c, err := net.DialTimeout("tcp", addr, 500*time.Millisecond)
+		c, err := net.DialTimeout("tcp", addr, timeout)
 		if err != nil {
 			return err
 		}

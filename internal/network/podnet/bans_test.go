@@ -63,7 +63,7 @@ func (w *firewalled) change(script string) {
 
 func (w *firewalled) expect(served bool, from, addr, when string) {
 	w.Helper()
-	timeout := map[bool]time.Duration{true: 5 * time.Second, false: 50 * time.Millisecond}[served]
+	timeout := map[bool]time.Duration{true: time.Minute, false: 50 * time.Millisecond}[served]
 	err := netnstest.Inside(from, func() error {
 		c, err := net.DialTimeout("tcp", addr, timeout)
 		if err != nil {

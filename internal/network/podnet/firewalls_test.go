@@ -2,8 +2,6 @@ package podnet
 
 import (
 	"fmt"
-	"io"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -68,7 +66,13 @@ func TestPodsAlongsideOtherFirewalls(t *testing.T) {
 					responses(t, nsA, addr)
 				}
 				responses(t, a.path, podB[0].String()+":80")
-				if err := netnstest.Inside(nsB, func() error { _, err := greetWithin(node+":23", 300*time.Millisecond); return err }); (err != nil) != f.input {
+
+				timeout := time.Minute
+				if f.input {
+					timeout = 300 * time.Millisecond
+				}
+				err := netnstest.Inside(nsB, func() error { _, err := greetWithin(node+":23", timeout); return err })
+				if (err != nil) != f.input {
 					t.Errorf("a port of the node that the firewall protects: %v", err)
 				}
 			}
@@ -106,19 +110,9 @@ func TestPodsAlongsideLegacyIPv6Firewall(t *testing.T) {
 	})
 }
 
-func greetWithin(addr string, timeout time.Duration) (string, error) {
-	c, err := net.DialTimeout("tcp4", addr, timeout)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	data, err := io.ReadAll(c)
-	return string(data), err
-}
-
 func responses(t *testing.T, from, addr string) {
 	t.Helper()
-	if err := netnstest.Inside(from, func() error { _, err := greetWithin(addr, 5*time.Second); return err }); err != nil {
+	if err := netnstest.Inside(from, func() error { _, err := greet(addr); return err }); err != nil {
 		t.Errorf("%s: %v", addr, err)
 	}
 }

@@ -202,7 +202,7 @@ func TestRequiredEncryptionNeverFallsBackToPlaintext(t *testing.T) {
 	addr := netip.AddrPortFrom(podB[0], 80).String()
 	b.giveWireGuard(t)
 	b.sync(t, a.peer)
-	if err := netnstest.Inside(nsA, func() error { _, err := greet(addr); return err }); err == nil || a.tunnel.Problem() == nil {
+	if err := netnstest.Inside(nsA, func() error { _, err := tryGreet(addr); return err }); err == nil || a.tunnel.Problem() == nil {
 		t.Errorf("a peer without a key: connection error %v, problem %v", err, a.tunnel.Problem())
 	}
 	exchangeKeys(t, a, b)

@@ -35,7 +35,7 @@ func TestPodsHaveAnAddressOfEachFamily(t *testing.T) {
 	}
 	within(t, m.path, func() error {
 		_, err4 := greet(netip.AddrPortFrom(node[0], 38091).String())
-		if _, err6 := greet(netip.AddrPortFrom(node[1], 38091).String()); err4 != nil || err6 == nil {
+		if _, err6 := tryGreet(netip.AddrPortFrom(node[1], 38091).String()); err4 != nil || err6 == nil {
 			t.Errorf("a port of 0.0.0.0 alone: %v by IPv4, %v by IPv6", err4, err6)
 		}
 		if _, err := greet("[::1]:38090"); !errors.Is(err, syscall.ECONNREFUSED) {

@@ -123,8 +123,15 @@ func greeter(t *testing.T, path, addr string) {
 	})
 }
 
-func greet(addr string) (string, error) {
-	c, err := net.DialTimeout("tcp", addr, 5*time.Second)
+// greet returns a greeter's response. It waits long enough for a busy host, so the connection must be accepted or
+// rejected.
+func greet(addr string) (string, error) { return greetWithin(addr, time.Minute) }
+
+// tryGreet is like greet for a connection that may be dropped.
+func tryGreet(addr string) (string, error) { return greetWithin(addr, 5*time.Second) }
+
+func greetWithin(addr string, timeout time.Duration) (string, error) {
+	c, err := net.DialTimeout("tcp", addr, timeout)
 	if err != nil {
 		return "", err
 	}
@@ -200,13 +207,13 @@ func TestHostPorts(t *testing.T) {
 	if got := greetFrom(t, nsA, node+":28080"); got == a.String() {
 		t.Errorf("a pod reaches itself with its own source %s; the reply can't come back that way", got)
 	}
-	if _, err := greet(node + ":28081"); err == nil {
+	if _, err := tryGreet(node + ":28081"); err == nil {
 		t.Error("a port of 127.0.0.1 alone responds on another address")
 	}
 	if err := n.Detach(context.Background(), "a"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := greet("127.0.0.1:28080"); err == nil {
+	if _, err := tryGreet("127.0.0.1:28080"); err == nil {
 		t.Error("the host port responds after Detach")
 	}
 }
@@ -219,7 +226,7 @@ func TestHostPort53LeavesLoopbackToTheHostsResolver(t *testing.T) {
 	if _, err := greet(netip.AddrPortFrom(n.NodeAddrs()[0], 53).String()); err != nil {
 		t.Errorf("at the node's address: %v", err)
 	}
-	if _, err := greet("127.153.0.53:53"); err == nil {
+	if _, err := tryGreet("127.153.0.53:53"); err == nil {
 		t.Error("the pod responds on loopback")
 	}
 }
@@ -237,11 +244,11 @@ func TestUDPHostPortFollowsItsPod(t *testing.T) {
 	asked := 0
 	ask := func() string {
 		resp := make([]byte, 16)
-		for range 5 { // "connection refused" is the response to an earlier request
+		for attempt := range 5 { // "connection refused" is the response to an earlier request
 			asked++
 			requestID := strconv.Itoa(asked)
 			_, _ = client.Write([]byte(requestID))
-			_ = client.SetReadDeadline(time.Now().Add(time.Second))
+			_ = client.SetReadDeadline(time.Now().Add(time.Second << attempt))
 			for {
 				n, err := client.Read(resp)
 				if err != nil {

@@ -99,7 +99,7 @@ func awaitResponse(t *testing.T, from, addr, when string) {
 	var err error
 	for range 20 {
 		within(t, from, func() error {
-			_, err = greet(addr)
+			_, err = tryGreet(addr)
 			return nil
 		})
 		if err == nil {

@@ -62,7 +62,7 @@ func TestIsolatedPodsOnABridgeKeepNeighborDiscovery(t *testing.T) {
 
 	for name, from := range map[string]string{"an allowed pod": w.Pods[1], "the node": w.Path} {
 		err := netnstest.Inside(from, func() error {
-			conn, err := net.DialTimeout("tcp", net.JoinHostPort(netnstest.PodAddr6(0), "80"), 10*time.Second)
+			conn, err := net.DialTimeout("tcp", net.JoinHostPort(netnstest.PodAddr6(0), "80"), time.Minute)
 			if err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ func TestIsolatedPodsOnABridgeKeepNeighborDiscovery(t *testing.T) {
 			t.Errorf("%s cannot reach the isolated pod: %v", name, err)
 		}
 	}
-	if _, _, err := netnstest.Ask(w.Pods[0], net.JoinHostPort(netnstest.PodAddr6(1), "80")); err == nil {
+	if err := netnstest.Try(w.Pods[0], net.JoinHostPort(netnstest.PodAddr6(1), "80"), false); err == nil {
 		t.Error("the isolated pod can open a connection")
 	}
 }

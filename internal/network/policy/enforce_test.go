@@ -60,7 +60,7 @@ func TestTheKernelEnforcesThePolicies(t *testing.T) {
 				wait.Go(func() {
 					decisions := Explain(policies, Connection{from.Peer, to, Port{unix.IPPROTO_TCP, port}})
 					allowed := decisions[0].Allowed() && decisions[1].Allowed()
-					_, _, err := netnstest.Ask(from.path, fmt.Sprintf("%s:%d", to.Addr, port))
+					err := netnstest.Try(from.path, fmt.Sprintf("%s:%d", to.Addr, port), allowed)
 					if allowed != (err == nil) {
 						t.Errorf("%s to %s:%d: %v, want %v", from.Addr, to.Addr, port, err, decisions)
 					}
@@ -109,8 +109,9 @@ func TestTheFirstPolicyAddsTheHooksAndTheLastRemovesThem(t *testing.T) {
 		table.Apply(change)
 		w.Within(w.Path, func() error { return filter.Apply(change) })
 
-		_, _, err := netnstest.Ask(w.Pods[0], server.String()+":80")
-		if open := p == nil; open != (err == nil) || open != (len(table.Chains) == 0) {
+		open := p == nil
+		err := netnstest.Try(w.Pods[0], server.String()+":80", open)
+		if open != (err == nil) || open != (len(table.Chains) == 0) {
 			t.Errorf("step %d: connection error %v with\n%s", i, err, table)
 		}
 	}
@@ -125,7 +126,7 @@ func TestPoliciesFollowTheDNSServerToAnotherPort(t *testing.T) {
 	dns.Port = 5353
 	allowOnlyDNS(t, w, dns)
 	for port, allowed := range map[uint16]bool{dns.Port: true, 53: false} {
-		if _, _, err := netnstest.Ask(w.Pods[0], netip.AddrPortFrom(dns.Addr, port).String()); allowed != (err == nil) {
+		if err := netnstest.Try(w.Pods[0], netip.AddrPortFrom(dns.Addr, port).String(), allowed); allowed != (err == nil) {
 			t.Errorf("port %d: %v, want allowed = %t", port, err, allowed)
 		}
 	}
@@ -152,7 +153,7 @@ func TestPoliciesFollowTheDNSService(t *testing.T) {
 		change.PutChain(nft.Chain{Name: "services", Hook: hook, Rules: []nft.Rule{{nft.Protocol.Is(TCP), nft.IPv4.DNATTo(c.backend)}}})
 		w.Within(w.Path, func() error { return filter.Apply(change) })
 
-		if _, _, err := netnstest.Ask(w.Pods[0], c.service); c.allowed != (err == nil) {
+		if err := netnstest.Try(w.Pods[0], c.service, c.allowed); c.allowed != (err == nil) {
 			t.Errorf("%s, which leads to %s: %v, want allowed = %t", c.service, c.backend, err, c.allowed)
 		}
 	}

@@ -42,7 +42,7 @@ func TestAFloodOfDropsIsSampledAndStillDropped(t *testing.T) {
 				})
 			}
 			send(0, flood)
-			if _, _, err := netnstest.Ask(w.Pods[0], server.String()); err == nil {
+			if err := netnstest.Try(w.Pods[0], server.String(), false); err == nil {
 				t.Error("a connection passed once the log's limit was reached")
 			}
 			send(1, 1)

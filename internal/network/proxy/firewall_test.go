@@ -35,7 +35,7 @@ func TestAFirewallsDefaultClosesAllFrontendsButPublicLoadBalancers(t *testing.T)
 
 			for port, open := range map[int]bool{88: true, 30080: false} {
 				addr := fmt.Sprint(netnstest.NodeAddr, ":", port)
-				if _, _, err := netnstest.Ask(w.Outside, addr); (err == nil) != open {
+				if err := netnstest.Try(w.Outside, addr, open); (err == nil) != open {
 					t.Errorf("another host to %s, with the endpoint %s: error %v, want success: %v", addr, endpoint, err, open)
 				}
 				if _, _, err := netnstest.Ask(w.Path, addr); err != nil {

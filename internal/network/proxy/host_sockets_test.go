@@ -63,7 +63,7 @@ func TestOtherNodesGetTheMarksForAnEndpointOnTheHost(t *testing.T) {
 		}
 		w.models[0].setOtherHosts(hosts)
 		w.put(service("s", "10.43.0.1"), netnstest.NodeAddr)
-		if _, _, err := netnstest.Ask(w.Outside, netnstest.NodeAddr+":80"); (err == nil) != isNode {
+		if err := netnstest.Try(w.Outside, netnstest.NodeAddr+":80", isNode); (err == nil) != isNode {
 			t.Errorf("from a node: %t, got the error %v", isNode, err)
 		}
 	}

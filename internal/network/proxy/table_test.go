@@ -148,7 +148,7 @@ func (t *tables) expectRefused(from, addr string) {
 
 func (t *tables) drops(from, addr string) {
 	t.Helper()
-	_, _, err := netnstest.Ask(from, addr)
+	err := netnstest.Try(from, addr, false)
 	if timeout := (net.Error)(nil); !errors.As(err, &timeout) || !timeout.Timeout() {
 		t.Errorf("%s: %v, want no response", addr, err)
 	}

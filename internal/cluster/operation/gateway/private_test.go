@@ -15,7 +15,7 @@ func TestPodsCannotReachAPrivatePortThroughTheHost(t *testing.T) {
 	expect := func(addr string, reachable bool) {
 		t.Helper()
 		for client, namespace := range map[string]string{"a pod": node.Pods[0], "a pod with hostNetwork": node.Path} {
-			if _, _, err := netnstest.Ask(namespace, addr); (err == nil) != reachable {
+			if err := netnstest.Try(namespace, addr, reachable); (err == nil) != reachable {
 				t.Errorf("%s connects to %s: got the error %v, want reachable=%t", client, addr, err, reachable)
 			}
 		}
