@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/proa-project/proa/internal/network/netnstest"
+	"github.com/proa-project/proa/internal/sys/waittest"
 )
 
 // TestRemovedRoutesAreRestored simulates systemd-networkd removing routes from links that it matches, and `sysctl
@@ -81,11 +82,14 @@ func TestRemovedRoutesToOtherNodesAreRestored(t *testing.T) {
 		}
 		return removeRoutes(a.tunnel.name)
 	})
-	for range podB { // a report may have the routes of one family alone
+
+	// One report of the link is enough: the routes of both families are gone by now, and Sync rewrites them all.
+	for deadline := time.After(time.Minute); a.tunnel.applied != nil; {
 		select {
 		case links := <-removals:
 			within(t, a.path, func() error { a.tunnel.forget(links); return nil })
-		case <-time.After(time.Second):
+		case <-deadline:
+			t.Fatalf("the removal of the routes of %s was not reported", a.tunnel.name)
 		}
 	}
 	a.sync(t, b.peer)
@@ -96,18 +100,12 @@ func TestRemovedRoutesToOtherNodesAreRestored(t *testing.T) {
 
 func awaitResponse(t *testing.T, from, addr, when string) {
 	t.Helper()
-	var err error
-	for range 20 {
-		within(t, from, func() error {
-			_, err = tryGreet(addr)
-			return nil
+	waittest.Retry(t, time.Minute, addr+" responds "+when, func() error {
+		return netnstest.Inside(from, func() error {
+			_, err := tryGreet(addr)
+			return err
 		})
-		if err == nil {
-			return
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	t.Fatalf("%s: no response from %s: %v", when, addr, err)
+	})
 }
 
 func removeAddresses(link string) error {
