@@ -1,5 +1,10 @@
 package images
 
+import "time"
+
+// SetStallTimeout changes Config.StallTimeout for later pulls. No pull may be running.
+func (s *Store) SetStallTimeout(timeout time.Duration) { s.config.StallTimeout = timeout }
+
 // Collect runs a garbage collection and waits for it.
 func (s *Store) Collect() error { return s.runGC(s.ctx) }
 

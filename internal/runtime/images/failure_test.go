@@ -235,6 +235,9 @@ func TestPullStalls(t *testing.T) {
 	if !errors.Is(err, images.ErrInterrupted) || !strings.Contains(err.Error(), "no data received for 500ms") {
 		t.Error(err)
 	}
+
+	// Only this store can resume the download, and a busy host must not look like another stall.
+	s.SetStallTimeout(time.Minute)
 	reg.set(func() { reg.blob = nil })
 	if _, err := s.Pull(t.Context(), reg.ref(), images.PullOptions{}); err != nil {
 		t.Error(err)
