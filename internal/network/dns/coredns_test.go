@@ -101,7 +101,7 @@ func serveCoreDNS(t *testing.T, binary, config string) string {
 	check(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	eventually(t, "CoreDNS listens", func() bool {
-		_, _, err := udp.Exchange(new(dns.Msg).SetQuestion("started.", dns.TypeTXT), net.JoinHostPort(addr, "53"))
+		_, err := dns.Exchange(new(dns.Msg).SetQuestion("started.", dns.TypeTXT), net.JoinHostPort(addr, "53"))
 		return err == nil
 	})
 	return net.JoinHostPort(addr, "53")

@@ -191,7 +191,7 @@ func ask(t *testing.T, client dns.Client, server, kind, name string, change ...f
 	for _, f := range change {
 		f(m)
 	}
-	client.Timeout = 10 * time.Second
+	client.Timeout = time.Minute
 	a, _, err := client.Exchange(m, server)
 	if err != nil {
 		t.Fatalf("%s %s: %v", kind, name, err)
@@ -208,7 +208,11 @@ func addressesIn(m *dns.Msg) (all []string) {
 	return all
 }
 
-var udp, tcp = dns.Client{Net: "udp"}, dns.Client{Net: "tcp"}
+// These clients are for queries that must get a response. The default timeout of 2 s is too short for a busy host.
+var (
+	udp = dns.Client{Net: "udp", Timeout: time.Minute}
+	tcp = dns.Client{Net: "tcp", Timeout: time.Minute}
+)
 
 func TestServerRespondsOverUDPAndTCP(t *testing.T) {
 	hosttest.NeedRoot(t)

@@ -152,8 +152,7 @@ func TestTheLastCorefileOutlivesARestart(t *testing.T) {
 				c.ConfigMaps = configMaps
 			}
 		})
-		patient := dns.Client{Timeout: 10 * corefileWait}
-		if got := addressesIn(ask(t, patient, server.addr, "A", "a.test")); !slices.Equal(got, []string{"192.0.2.7"}) {
+		if got := addressesIn(ask(t, udp, server.addr, "A", "a.test")); !slices.Equal(got, []string{"192.0.2.7"}) {
 			t.Errorf("the stored Corefile is %s: got %v, want the last one's 192.0.2.7", when, got)
 		}
 		server.stop()
