@@ -112,12 +112,9 @@ spec:
 		t.Errorf("last state %v", last)
 	}
 	s.describes(name, "Back-off restarting failed container c in pod "+name, "Exit Code:    0")
-	out, err := s.cluster.Proa(t.Context(), "why", name, "-n", s.namespace)
+	s.explains(name, "exit code 0", "restartPolicy Always", "back-off")
+	out, err := s.cluster.Proa(t.Context(), "timeline", name, "-n", s.namespace)
 	if err != nil {
-		t.Fatal(err)
-	}
-	s.contains(out, "exit code 0", "restartPolicy Always", "back-off")
-	if out, err = s.cluster.Proa(t.Context(), "timeline", name, "-n", s.namespace); err != nil {
 		t.Fatal(err)
 	}
 	s.contains(out, "run #0", "run #1", "back-off: CrashLoopBackOff")

@@ -206,6 +206,21 @@ func (s *session) describes(pod string, wants ...string) {
 	s.awaitOutput([]string{"describe", "pod", pod}, wants...)
 }
 
+// explains waits until `proa why` prints all the texts for a pod. A pod in a crash loop leaves its backoff at each restart.
+func (s *session) explains(pod string, wants ...string) {
+	s.Helper()
+	waittest.Retry(s, patience, fmt.Sprintf("the output of proa why %s has %q", pod, wants), func() error {
+		out, err := s.cluster.Proa(s.Context(), "why", pod, "-n", s.namespace)
+		if err != nil {
+			s.Fatal(err)
+		}
+		if slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(out, want) }) {
+			return fmt.Errorf("it is:\n%s", out)
+		}
+		return nil
+	})
+}
+
 // hasEvents waits until the namespace's events have all the texts.
 func (s *session) hasEvents(wants ...string) {
 	s.Helper()

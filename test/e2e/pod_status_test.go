@@ -42,10 +42,13 @@ spec:
 		"---" + busybox("unschedulable", "sleep 3600", "  nodeSelector: {no: such}"))
 	s.await("terminating", "runs", func(p *v1.Pod) bool { return p.Status.Phase == v1.PodRunning })
 	s.kubectl("delete", "pod", "terminating", "--wait=false")
+
+	// The count of restarts and the time since the last one grow while the test waits for the other pods.
+	const restarted = `[1-9]\d* \((\d+s|\d+m(\d+s)?) ago\) `
 	want := map[string]string{
-		"init-waits": `0/1 +Init:0/2 +0 `, "init-fails": `0/1 +Init:Error +0 `, "init-crashes": `0/1 +Init:CrashLoopBackOff +[1-3] \(\d+s ago\) `,
+		"init-waits": `0/1 +Init:0/2 +0 `, "init-fails": `0/1 +Init:Error +0 `, "init-crashes": `0/1 +Init:CrashLoopBackOff +` + restarted,
 		"not-ready": `1/2 +NotReady +0 `, "one-failed": `1/2 +Error +0 `, "completed": `0/1 +Completed +0 `, "failed": `0/1 +Error +0 `,
-		"killed": `0/1 +Error +0 `, "oom": `0/1 +OOMKilled +0 `, "crashes": `0/1 +CrashLoopBackOff +[1-3] \(\d+s ago\) `,
+		"killed": `0/1 +Error +0 `, "oom": `0/1 +OOMKilled +0 `, "crashes": `0/1 +CrashLoopBackOff +` + restarted,
 		"terminating": `1/1 +Terminating +0 `, "gated": `1/1 +Running +0 `, "no-config": `0/1 +ContainerCreating +0 `, "unschedulable": `0/1 +Pending +0 `,
 	}
 	var out string
