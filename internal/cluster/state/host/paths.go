@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/plan"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
@@ -38,16 +39,34 @@ const deferred = " deferred"
 // pathsFile is in the directory for this host's state, so a copy, or a cluster that is restored elsewhere, chooses again.
 func pathsFile(l layout.Layout) string { return filepath.Join(l.Node(), "paths") }
 
+// errCorruptPaths means that pathsFile has unknown content. A guess could hide the node's data, or expose the host's.
+var errCorruptPaths = errors.New("the data directory is corrupt")
+
 // PathsOf returns "" for a node that has never started on this host.
 func PathsOf(l layout.Layout) (Paths, error) {
 	text, err := os.ReadFile(pathsFile(l))
 	switch {
+	case err == nil:
+		return parsePaths(l, string(text))
 	case !errors.Is(err, fs.ErrNotExist):
-		return Paths(strings.TrimSuffix(strings.TrimSpace(string(text)), deferred)), err
+		return "", err
 	case fspath.Exists(l.Journal()): // a release without the file has started it
 		return HostsPaths, nil
 	}
 	return "", nil
+}
+
+// parsePaths does not suggest deleting a corrupt file, because a node without one gets the host's paths.
+func parsePaths(l layout.Layout, text string) (Paths, error) {
+	switch Paths(strings.TrimSpace(text)) {
+	case HostsPaths:
+		return HostsPaths, nil
+	case OwnPaths, OwnPaths + deferred:
+		return OwnPaths, nil
+	}
+	return "", advice.Errorf("%w: %s has unknown content. Replace it with the word %q if this is the host's first node, "+
+		"whose hostPath volumes are the host's files, or with %q if they are in %s. Then run %s",
+		errCorruptPaths, pathsFile(l), HostsPaths, OwnPaths, l.HostPaths(), advice.Run("up"))
 }
 
 // choosesAgain reports whether a node's choice is deferred, and a new one would hide nothing from its pods: none is running,
@@ -86,6 +105,9 @@ func restorePaths(list string, server layout.Layout, nodes []layout.Layout) erro
 
 	for _, node := range nodes {
 		paths, err := PathsOf(node)
+		if errors.Is(err, errCorruptPaths) { // the node reports it when it starts
+			continue
+		}
 		if paths == "" && err == nil {
 			err = node.Make()
 		}
@@ -159,7 +181,8 @@ func openPaths(list string, c config.Config, saved config.Cluster, isDefault boo
 // usesHostsPaths reports whether the cluster in a data directory has the host's paths, or the host's kubelet directories.
 func usesHostsPaths(dir string) bool {
 	l := layout.Layout{Data: dir}
-	paths, _ := PathsOf(l) // an unreadable cluster does not start
+	paths, err := PathsOf(l)
+	mayHaveThem := paths == HostsPaths || errors.Is(err, errCorruptPaths) // an unreadable cluster does not start
 	hasNeither := config.PeekCluster(l).InNamespaces() && fspath.Exists(l.HostPaths())
-	return paths == HostsPaths && !hasNeither
+	return mayHaveThem && !hasNeither
 }

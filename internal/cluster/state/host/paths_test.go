@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/proa-project/proa/internal/config"
@@ -115,5 +116,39 @@ func TestTheDefaultClusterChoosesAgainAfterAnEphemeralOne(t *testing.T) {
 		expect("while its pods run", errors.Join(os.RemoveAll(ephemeral.Layout.Data), os.WriteFile(keeper, nil, 0o600)), OwnPaths)
 		hasData = false
 		expect("with neither pods nor data", os.Remove(keeper), last)
+	}
+}
+
+func TestACorruptChoiceIsReportedAndNeverGuessed(t *testing.T) {
+	for _, text := range []string{"", "ow", "own def", "host deferred\n", "\x8f\x00 deferred"} {
+		list := t.TempDir()
+		node := newListedNode(t, list, plan.Host)
+		file := pathsFile(node.Layout)
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := restorePaths(list, node.Layout, []layout.Layout{node.Layout}); err != nil {
+			t.Errorf("%q: a restore fails with %v, want it to leave the report to the start", text, err)
+		}
+		if !usesHostsPaths(node.Layout.Data) {
+			t.Errorf("%q: a new cluster gets the host's paths, though this one may have them", text)
+		}
+		got, err := openPaths(list, node, config.Cluster{}, false, nil)
+		if !errors.Is(err, errCorruptPaths) {
+			t.Fatalf("%q: got %q, %v; want an error about the file", text, got, err)
+		}
+		for _, want := range []string{file, `"host"`, `"own"`, "`proa up`"} {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("%q: got %q, want it to contain %s", text, err, want)
+			}
+		}
+
+		if err := os.WriteFile(file, []byte("own"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := openPaths(list, node, config.Cluster{}, false, nil); err != nil || got != OwnPaths {
+			t.Errorf("%q, after the remedy: got %q, %v; want %q", text, got, err, OwnPaths)
+		}
 	}
 }
