@@ -59,10 +59,13 @@ func (c *cluster) command(words ...string) link.Command {
 }
 
 // pass runs a command with copies of the local files that it names, and copies those that it has written back. Local
-// streams become the command's standard input and output.
+// streams become the command's standard input and output. backups.go has the rule for directories of backups.
 func (s *session) pass(ctx context.Context, line handle.Command, env ...string) error {
 	if line.PassesStreams {
 		return s.runProgram(ctx, s.cluster.command(line.Words()...))
+	}
+	if err := checkTakeOver(line); err != nil {
+		return err
 	}
 
 	var std streams
@@ -82,6 +85,12 @@ func (s *session) pass(ctx context.Context, line handle.Command, env ...string) 
 			defer in.Close()
 			std.in, line.Args[i].Value = in, filearg.Dash
 		case a.Value == filearg.Dash: // the command rejects it
+		case line.Path == "restore" && a.Flag == "" && needsDirectory(a.Value):
+			remote, err := s.provideBackups(ctx, a.Value, !isEnabled(line, "list"))
+			if err != nil {
+				return err
+			}
+			line.Args[i].Value = remote
 		default:
 			if use == handle.Input && (a.Flag == "kubeconfig" || !readsAnyFile(line)) {
 				if err := trust.Check(a.Value); trust.IsUntrusted(err) { // the container cannot tell whose file it has a copy of
@@ -149,6 +158,9 @@ func useOf(l handle.Command, a handle.Argument) handle.FileUse {
 }
 
 func isSnapshot(name string) bool {
+	if name == "latest" { // as on a host, even if a file has that name
+		return true
+	}
 	return name != filearg.Dash && !fspath.Exists(name) && (filepath.Base(name) == name || strings.HasPrefix(name, link.DefaultData))
 }
 
@@ -162,6 +174,8 @@ func (s *session) provide(ctx context.Context, local string, use handle.FileUse)
 		case errors.Is(err, fs.ErrNotExist):
 			_, err = os.Stat(filepath.Dir(local))
 			return remote, err
+		case err == nil && info.IsDir():
+			return "", fmt.Errorf("%s is a directory: specify the file to write", local)
 		case err == nil && !info.Mode().IsRegular():
 			return "", fmt.Errorf("%s is not a regular file", local)
 		}

@@ -6,11 +6,13 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/proa-project/proa/internal/cluster/handle/link"
 )
 
 // disposable lists the trees of a container's own filesystem that proa or the daemon create again.
 var disposable = []string{
-	"/dev", "/proc", "/sys", "/run", "/var/log", "/root/.kube", "/root/.cache", "/root/.config", "/etc/proa", "/tmp/session-*",
+	"/dev", "/proc", "/sys", "/run", "/var/log", "/root/.kube", "/root/.cache", "/root/.config", "/etc/proa", link.ScratchPrefix + "*",
 	"/etc/mtab", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/var/lib/proa*", "/var/lib/kubelet", clientRoots,
 	"/etc/machine-id", "/etc/cni/net.d/*-proa.conflist", "/opt/cni/bin/proa-cni*",
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -214,6 +215,9 @@ func environment(names ...string) (env []string) {
 	return env
 }
 
+// scratchDir matches the start of the absolute path of a session's copy.
+var scratchDir = regexp.MustCompile(regexp.QuoteMeta(link.ScratchPrefix) + `\d+/`)
+
 // translated returns a writer that replaces the container's paths with the client's. Paths keep their forward slashes,
 // which Windows accepts and JSON need not escape.
 func (s *session) translated(w io.Writer) *lineWriter {
@@ -223,7 +227,11 @@ func (s *session) translated(w io.Writer) *lineWriter {
 		names = append(names, mountedAt(local), filepath.ToSlash(local), c.copiedTo(local), filepath.ToSlash(local))
 	}
 	replacer := strings.NewReplacer(names...)
+	hasCopies := len(s.names) > 0
 	return &lineWriter{write: func(line string) error {
+		if hasCopies {
+			line = scratchDir.ReplaceAllLiteralString(line, "./")
+		}
 		_, err := io.WriteString(w, replacer.Replace(line))
 		return err
 	}}

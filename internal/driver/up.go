@@ -92,6 +92,9 @@ func (c *cluster) plan(ctx context.Context, r *upRequest) (p startPlan, err erro
 }
 
 func (c *cluster) checkRequest(r *upRequest) (err error) {
+	if r.Backup.To.Dir != "" {
+		return fmt.Errorf("--backup-to: %w", errBackupDir)
+	}
 	if c.Owner != 0 && c.Container == "" { // an ephemeral cluster whose forwarder was killed
 		c.record = record{Daemon: c.Daemon}
 	}

@@ -44,6 +44,33 @@ func (c *Conn) Upload(ctx context.Context, local, remote string) error {
 	return c.Call(ctx, OpRemove, r, nil)
 }
 
+// UploadEntries creates a directory on the peer with some entries of a local one, and everything below them. It treats
+// links as Upload does, but limits only the number of files below a link, since no other directory can form a cycle.
+func (c *Conn) UploadEntries(ctx context.Context, local string, entries []string, remote string) error {
+	dirs := c.Mounts
+	if !dirs.Control(local) {
+		dirs = append(slices.Clone(dirs), local)
+	}
+
+	visit := func(name string, entry fs.DirEntry, err error) error {
+		from := filepath.Join(local, name)
+		switch {
+		case lacksContent(from):
+			return nil
+		case err != nil:
+			return fmt.Errorf("%s: %w", local, err)
+		case entry.IsDir():
+			return c.Put(ctx, File{Path: path.Join(remote, name), Mode: fs.ModeDir}, nil)
+		}
+		return c.upload(ctx, dirs, from, path.Join(remote, name), new([]string))
+	}
+	err := c.Put(ctx, File{Path: remote, Mode: fs.ModeDir}, nil)
+	for i := 0; err == nil && i < len(entries); i++ {
+		err = fs.WalkDir(os.DirFS(local), entries[i], visit)
+	}
+	return err
+}
+
 // maxUploaded bounds the files of a tree, which may have cycles.
 const maxUploaded = 1000
 

@@ -88,6 +88,8 @@ const (
 	ImageCache  = DefaultData + "-images"
 	// RunDir is a tmpfs for the gateway.
 	RunDir = "/run/proa-gateway"
+	// ScratchPrefix is followed by digits in the path of a session's working directory, which has its copies of files.
+	ScratchPrefix = "/tmp/session-"
 	// Gateway is a hard link to proa. It has its own name because the registry denies connections from "proa", which
 	// makes them for pods.
 	Gateway = "/usr/bin/proa-gateway"

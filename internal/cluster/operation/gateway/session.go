@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -24,7 +25,7 @@ func (c cluster) session(ctx context.Context) error {
 	if err := awaitPrepared(ctx); err != nil {
 		return err
 	}
-	scratch, err := os.MkdirTemp("", "session-")
+	scratch, err := os.MkdirTemp(filepath.Dir(link.ScratchPrefix), filepath.Base(link.ScratchPrefix))
 	if err := errors.Join(err, os.Chdir(scratch)); err != nil {
 		return err
 	}
