@@ -124,6 +124,7 @@ GO_TEST = $(WORKSPACE) GOGC=400 nice -n 10 go test $(CACHE_LINKS) -exec "env -u 
 TEST_TIMEOUT ?= 50m
 # The e2e tests mostly wait, so more of them run at a time than a small host has CPUs.
 E2E_PARALLEL ?= $(shell echo $$(($$(nproc) > 6 ? $$(nproc) : 6)))
+PACKAGE_PARALLEL ?= $(shell echo $$(($$(nproc) + 1)))
 PACKAGES ?= $(PUBLIC) $(shell PATH='$(PATH)' go list ./... | grep -v -e /test/suites/torture -e '/test/e2e$$')
 
 # Below test, race or cover, the prerequisites have been made.
@@ -137,7 +138,7 @@ test-packages: package-tests torture-sample
 package-tests torture-sample: export PROA_KEEPER_PROGRAMS ?= $(CURDIR)/bin
 
 package-tests:
-	@$(GO_TEST) -p $$(($$(nproc) + 1)) $(PACKAGES) $(TESTARGS) | sed -u '/\[no test files\]$$/d'
+	@$(GO_TEST) -p $(PACKAGE_PARALLEL) $(PACKAGES) $(TESTARGS) | sed -u '/\[no test files\]$$/d'
 
 # Without PROA_TORTURE, TestRunbook checks only the runbook's structure.
 torture-sample:
