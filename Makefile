@@ -138,7 +138,7 @@ test-packages: package-tests torture-sample
 package-tests torture-sample: export PROA_KEEPER_PROGRAMS ?= $(CURDIR)/bin
 
 package-tests:
-	@$(GO_TEST) -p $(PACKAGE_PARALLEL) $(PACKAGES) $(TESTARGS) | sed -u '/\[no test files\]$$/d'
+	@$(GO_TEST) -p $(PACKAGE_PARALLEL) $(PACKAGES) $(TESTARGS) | stdbuf -oL sed '/\[no test files\]$$/d'
 
 # Without PROA_TORTURE, TestRunbook checks only the runbook's structure.
 torture-sample:

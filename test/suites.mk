@@ -30,12 +30,12 @@ race cover: setup build test-tools
 race-conformance: setup build
 	$(INSTRUMENTED) race make --no-print-directory conformance FOCUS='$(or $(value FOCUS),.)'
 
-# IDLE=1 adds no load. The test binaries are kept even where PROA_LINK_CACHE is empty, so that a round links nothing.
+# The test binaries are kept even where PROA_LINK_CACHE is empty, so that a round links nothing.
 # More packages than usual run at a time: they compete with each other too, and a round loses no time to their waits.
-flakes: export PACKAGE_PARALLEL = $(shell echo $$((4 * $$(nproc))))
+flakes: export PACKAGE_PARALLEL = $(shell echo $$((3 * $$(nproc))))
 flakes: setup build test-tools
-	PROA_LINK_CACHE=$(or $(PROA_LINK_CACHE),$(CURDIR)/.cache/test-binaries) go run ./test/cmd/flakes $(if $(IDLE),-idle) \
-		package-tests=$(or $(ROUNDS),20) $(addsuffix =$(or $(E2E_ROUNDS),5),test-e2e torture-sample)
+	PROA_LINK_CACHE=$(or $(PROA_LINK_CACHE),$(CURDIR)/.cache/test-binaries) go run ./test/cmd/flakes \
+		package-tests=$(or $(ROUNDS),20) test-e2e,torture-sample=$(or $(E2E_ROUNDS),5)
 
 simulation:
 	PROA_SIM_SEEDS=10000 go test -vet=off -count=1 -timeout 30m ./internal/node -run TestSimulation

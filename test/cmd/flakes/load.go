@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 )
 
 // The load comes in bursts of random length, because a steady one would slow all of a test's goroutines alike.
@@ -18,10 +19,13 @@ const (
 	longestPause = time.Second
 )
 
-// compete uses every CPU and the disk of the temporary directory, in goroutines of the group, until ctx is canceled.
+// busyLoad is the load average per CPU from which the tests are competition enough for each other.
+const busyLoad = 2
+
+// compete keeps every CPU and the disk of the temporary directory busy, in goroutines of the group, until ctx is canceled.
 func compete(ctx context.Context, group *errgroup.Group) {
 	for range runtime.NumCPU() {
-		group.Go(func() error { return inBursts(ctx, func() error { return nil }) })
+		group.Go(func() error { return inBursts(ctx, spinUnlessBusy) })
 	}
 	group.Go(func() error {
 		if err := writeAndSync(ctx); err != nil {
@@ -29,6 +33,18 @@ func compete(ctx context.Context, group *errgroup.Group) {
 		}
 		return nil
 	})
+}
+
+// spinUnlessBusy returns immediately, so that its caller spins, unless the host is busy.
+func spinUnlessBusy() error {
+	var info unix.Sysinfo_t
+	if err := unix.Sysinfo(&info); err != nil {
+		return fmt.Errorf("read the load average: %w", err)
+	}
+	if int(info.Loads[0]>>unix.SI_LOAD_SHIFT) >= busyLoad*runtime.NumCPU() {
+		time.Sleep(longestPause)
+	}
+	return nil
 }
 
 // writeAndSync keeps overwriting one file, so that the tests' own syncs have to wait.

@@ -1,13 +1,13 @@
 // Command flakes measures how often tests fail. It repeats test targets of the Makefile in shuffled order, while it competes
-// with them for the CPUs and the disk, and prints each test that has failed with its rate.
+// with them for the CPUs and the disk, and prints each test that has failed with its rate. The arguments run concurrently,
+// and the targets of one argument take turns.
 //
-//	go run ./test/cmd/flakes [-idle] TARGET=ROUNDS…
+//	go run ./test/cmd/flakes TARGET[,TARGET…]=ROUNDS…
 package main
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -23,22 +23,20 @@ import (
 // logDir has the output of each run of a package that failed, with the seed of its order.
 const logDir = ".cache/flakes"
 
-// repetition is a target of the Makefile, and how often to make it.
+// repetition has targets of the Makefile, and how often to make them.
 type repetition struct {
-	target string
-	rounds int
+	targets []string
+	rounds  int
 }
 
 func main() {
-	idle := flag.Bool("idle", false, "add no load, for a host that is busy already")
-	flag.Parse()
-	if err := run(flag.Args(), *idle); err != nil {
+	if err := run(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "flakes:", err)
 		os.Exit(1)
 	}
 }
 
-func run(args []string, idle bool) error {
+func run(args []string) error {
 	repetitions, err := parse(args)
 	if err != nil {
 		return err
@@ -54,13 +52,15 @@ func run(args []string, idle bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
-	if !idle {
-		compete(ctx, group)
-	}
+	compete(ctx, group)
 	results := newTally(logDir)
 	group.Go(func() error {
 		defer stop()
-		return repeat(ctx, repetitions, results)
+		tests, ctx := errgroup.WithContext(ctx)
+		for _, r := range repetitions {
+			tests.Go(func() error { return r.repeat(ctx, results) })
+		}
+		return tests.Wait()
 	})
 	err = group.Wait()
 
@@ -70,25 +70,25 @@ func run(args []string, idle bool) error {
 func parse(args []string) ([]repetition, error) {
 	var repetitions []repetition
 	for _, arg := range args {
-		target, count, _ := strings.Cut(arg, "=")
+		targets, count, _ := strings.Cut(arg, "=")
 		rounds, err := strconv.Atoi(count)
 		if err != nil || rounds < 0 {
 			return nil, fmt.Errorf("%q is not TARGET=ROUNDS", arg)
 		}
-		repetitions = append(repetitions, repetition{target, rounds})
+		repetitions = append(repetitions, repetition{strings.Split(targets, ","), rounds})
 	}
 	return repetitions, nil
 }
 
-func repeat(ctx context.Context, repetitions []repetition, results *tally) error {
-	for _, r := range repetitions {
-		for round := 1; round <= r.rounds; round++ {
+func (r repetition) repeat(ctx context.Context, results *tally) error {
+	for round := 1; round <= r.rounds; round++ {
+		for _, target := range r.targets {
 			began := time.Now()
-			failed, err := makeOnce(ctx, r.target, results)
+			failed, err := makeOnce(ctx, target, results)
 			if err != nil {
-				return fmt.Errorf("round %d of %s: %w", round, r.target, err)
+				return fmt.Errorf("round %d of %s: %w", round, target, err)
 			}
-			fmt.Printf("%s, round %d of %d: %d failed in %v\n", r.target, round, r.rounds, failed, time.Since(began).Round(time.Second))
+			fmt.Printf("%s, round %d of %d: %d failed in %v\n", target, round, r.rounds, failed, time.Since(began).Round(time.Second))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"text/tabwriter"
 )
 
@@ -31,8 +32,10 @@ type testID struct{ pkg, test string }
 // tally counts the runs and the failures of each test.
 type tally struct {
 	logDir string
-	runs   map[testID]int
-	logs   map[testID][]string // one file for each failure
+
+	mu   sync.Mutex
+	runs map[testID]int
+	logs map[testID][]string // one file for each failure
 }
 
 // packageRun is a package whose tests have not ended yet.
@@ -72,7 +75,7 @@ func (t *tally) read(ctx context.Context, events io.Reader) (failures int, err e
 		}
 
 		id := testID{strings.TrimPrefix(e.Package, module), e.Test}
-		t.runs[id]++
+		t.countRun(id)
 		if e.Action == "fail" && (id.test != "" || len(run.failed) == 0) {
 			run.failed = append(run.failed, id)
 		}
@@ -86,11 +89,20 @@ func (t *tally) read(ctx context.Context, events io.Reader) (failures int, err e
 	}
 }
 
+func (t *tally) countRun(id testID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.runs[id]++
+}
+
 // recordFailures saves the output of a package's run if it has failed.
 func (t *tally) recordFailures(pkg testID, run *packageRun) error {
 	if len(run.failed) == 0 {
 		return nil
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
 	log := filepath.Join(t.logDir, fmt.Sprintf("%s.%d.log", strings.ReplaceAll(pkg.pkg, "/", "-"), t.runs[pkg]))
 	for _, id := range run.failed {
 		t.logs[id] = append(t.logs[id], log)
