@@ -63,4 +63,6 @@ route add default via 203.0.113.1
 route add unreachable 198.51.100.53
 END
 
-exec "$@"
+# The scheduler divides the CPUs among sessions, and a cluster has several. Test binaries that share one would starve
+# next to the e2e tests. timeout only passes on the signals that the terminal no longer delivers.
+exec timeout --foreground 0 setsid setpriv --pdeathsig KILL "$@"
