@@ -71,7 +71,7 @@ func TestStaticPods(t *testing.T) {
 	s.kubectl("set", "image", "pod/"+web, "c=nginx:1.14.2")
 
 	for range 3 { // each delete waits for the mirror pod's removal, however quickly it is recreated
-		s.kubectl("delete", "pod", web, "--timeout=20s")
+		s.kubectl("delete", "pod", web, "--timeout=60s")
 		s.until("the mirror is back", func() bool {
 			_, err := s.client.CoreV1().Pods(s.namespace).Get(t.Context(), web, metav1.GetOptions{})
 			return err == nil

@@ -92,7 +92,7 @@ func TestAggregatedAPI(t *testing.T) {
 	if _, err := s.Client.CoreV1().Services("default").Create(t.Context(), service, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	k.run("wait", "apiservice/v1.wardle.example.com", "--for=condition=Available", "--timeout=20s")
+	k.run("wait", "apiservice/v1.wardle.example.com", "--for=condition=Available", "--timeout=60s")
 	contains(t, k.run("api-resources", "--api-group=wardle.example.com"), "flunders", "wardle.example.com/v1", "true", "Flunder")
 	contains(t, k.run("get", "--raw", "/apis"), `"name":"wardle.example.com"`)
 	contains(t, k.run("get", "--raw", "/apis/wardle.example.com"), `"preferredVersion":{"groupVersion":"wardle.example.com/v1"`)

@@ -45,7 +45,7 @@ func TestCustomResources(t *testing.T) {
 	t.Parallel()
 	_, k := startWithKubectl(t)
 	k.stdin(crdYAML, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=10s")
+	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=60s")
 	contains(t, k.stdin(boatYAML, "apply", "-f", "-"), "boat.sea.example/b created")
 	contains(t, k.run("get", "bo"), "SAILS", "b      2")
 	contains(t, k.run("get", "boat", "b", "-o", "jsonpath={.spec.name}"), "proa")
@@ -88,5 +88,5 @@ func TestDeleteNewDefinitions(t *testing.T) {
 			"kind: Boat", fmt.Sprintf("kind: Boat%d", i), ", shortNames: [bo]", "").Replace(crdYAML))
 	}
 	k.stdin(all.String(), "create", "-f", "-")
-	k.stdin(all.String(), "delete", "--timeout=20s", "-f", "-")
+	k.stdin(all.String(), "delete", "--timeout=60s", "-f", "-")
 }

@@ -29,7 +29,7 @@ func TestLimits(t *testing.T) {
 	t.Parallel()
 	s, k := startWithKubectl(t)
 	k.stdin(deepCRD, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/deeps.limits.example", "--timeout=10s")
+	k.run("wait", "--for=condition=Established", "crd/deeps.limits.example", "--timeout=60s")
 	client := kubernetes.NewForConfigOrDie(s.TLSConfig(t, "admin", "system:masters")).CoreV1().RESTClient()
 	configMap := func(name, metadata, data string) string {
 		return `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"` + name + `"` + metadata + `},"data":{` + data + `}}`

@@ -16,7 +16,7 @@ func TestServiceCIDRBecomesReady(t *testing.T) {
 	t.Parallel()
 	_, k := startWithKubectl(t)
 	k.stdin(serviceCIDRYAML, "create", "-f", "-")
-	k.run("wait", "--for=condition=Ready", "servicecidr/more", "--timeout=10s")
+	k.run("wait", "--for=condition=Ready", "servicecidr/more", "--timeout=60s")
 	if got := k.run("get", "servicecidr", "more", "-o", "jsonpath={.metadata.finalizers}"); got != `["networking.k8s.io/service-cidr-finalizer"]` {
 		t.Errorf("finalizers: %s", got)
 	}

@@ -227,13 +227,13 @@ func (b *Backend) newWatchCache(
 		return nil, err
 	}
 	delegator := cacher.NewCacheDelegator(w.cacher, raw)
-	w.Interface, w.destroy = delegator, func() {
+	w.Interface, w.destroy = freshNamedLists{delegator, raw}, func() {
 		delegator.Stop()
 		w.cacher.Stop()
 		destroy()
 	}
 	if c.GroupResource == (schema.GroupResource{Resource: "pods"}) {
-		w.Interface = uncachedDeletes{delegator, raw}
+		w.Interface = uncachedDeletes{w.Interface, raw}
 	}
 	return w, nil
 }
