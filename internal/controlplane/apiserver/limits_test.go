@@ -25,8 +25,9 @@ spec:
 
 // TestLimits checks the limits in docs/reference/limits.md: an object at the limit can be stored and read back, and one
 // just past it is rejected with the reason.
+//
+// It does not share the CPU with other tests: the deepest object takes over a second of it, and no write may take 34 s.
 func TestLimits(t *testing.T) {
-	t.Parallel()
 	s, k := startWithKubectl(t)
 	k.stdin(deepCRD, "apply", "-f", "-")
 	k.run("wait", "--for=condition=Established", "crd/deeps.limits.example", "--timeout=60s")
