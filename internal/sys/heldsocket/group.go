@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Group is the part of a Set that one component uses, in one network namespace. The zero value holds nothing.
@@ -85,7 +86,7 @@ func (g Group) claim(network, address string, port uint16, bind func() (*os.File
 		if inherited := s.takeInherited(name); inherited != nil {
 			file, err = inherited, nil
 		} else if s.closeInherited(func(other string) bool { return HasPort(other, network, port) }) {
-			file, err = bind() // the port has moved to another address or component
+			file, err = bindOnceFree(bind) // the port has moved to another address or component
 		}
 	}
 	if err != nil {
@@ -93,6 +94,19 @@ func (g Group) claim(network, address string, port uint16, bind func() (*os.File
 	}
 	s.use(name, file)
 	return file, nil
+}
+
+// forkTimeout is how long a closed socket may live on. A child of this process, or of the store's, has a copy from its
+// fork to its exec.
+const forkTimeout = 5 * time.Second
+
+// bindOnceFree binds a port whose socket has just been closed.
+func bindOnceFree(bind func() (*os.File, error)) (*os.File, error) {
+	for deadline := time.Now().Add(forkTimeout); ; time.Sleep(10 * time.Millisecond) {
+		if file, err := bind(); !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			return file, err
+		}
+	}
 }
 
 func (s *Set) use(name string, file *os.File) {

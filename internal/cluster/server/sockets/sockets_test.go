@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 	"github.com/proa-project/proa/internal/sys/heldsocket"
 	"github.com/proa-project/proa/internal/sys/hostnet"
@@ -30,8 +31,9 @@ type server struct {
 	stop   func(successorExpected bool)
 }
 
+// startKeeper starts a keeper that forks only on request, because a child has copies of the sockets until its exec.
 func startKeeper(t *testing.T) (*keepertest.Real, layout.Layout) {
-	k := keepertest.Start(t)
+	k := keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Pool = -1 })
 	return k, layout.Layout{Run: k.RunDir, Data: t.TempDir()}
 }
 
@@ -175,6 +177,26 @@ func TestInheritedSocketYieldsToAnotherUseOfItsPort(t *testing.T) {
 	port := s.hold("localhost")
 	s.stop(true)
 	start(t, l).listen("registry", "127.0.0.1", port)
+}
+
+func TestAMovedPortWaitsForTheCopyOfAForkedChild(t *testing.T) {
+	_, l := startKeeper(t)
+	s := start(t, l)
+	port := porttest.Port(t)
+	ofChild := s.listen("localhost", "127.0.0.1", port)
+	s.stop(true)
+
+	attempts := 0
+	listener, err := start(t, l).Group("registry").Listen("127.0.0.1", port, func(address string) (net.Listener, error) {
+		if attempts++; attempts == 4 {
+			ofChild.Close()
+		}
+		return net.Listen("tcp", address)
+	})
+	if err != nil {
+		t.Fatalf("after %d attempts: %v", attempts, err)
+	}
+	listener.Close()
 }
 
 func TestNewKeeperGetsTheSockets(t *testing.T) {
