@@ -29,18 +29,48 @@ type streams struct {
 	conns sync.Map // the TCP connection of each stream, by URL path
 }
 
+// count counts each stream from when next accepts it. A member that has taken over another's address rejects dozens of
+// requests for that member per second, and these do not show that it is reachable.
 func (s *streams) count(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, rafthttp.RaftStreamPrefix) {
-			s.open.Add(1)
-			defer s.open.Add(-1)
-			conn := r.Context().Value(connKey{})
-			s.conns.Store(r.URL.Path, conn)
-			defer s.conns.CompareAndDelete(r.URL.Path, conn)
+		if !strings.HasPrefix(r.URL.Path, rafthttp.RaftStreamPrefix) {
+			next.ServeHTTP(w, r)
+			return
 		}
-		next.ServeHTTP(w, r)
+
+		conn := r.Context().Value(connKey{})
+		response := &streamResponse{ResponseWriter: w, onAccept: func() {
+			s.open.Add(1)
+			s.conns.Store(r.URL.Path, conn)
+		}}
+		defer func() {
+			if response.accepted {
+				s.conns.CompareAndDelete(r.URL.Path, conn)
+				s.open.Add(-1)
+			}
+		}()
+		next.ServeHTTP(response, r)
 	})
 }
+
+// streamResponse calls onAccept when etcd accepts a stream, which it does with an explicit status 200.
+type streamResponse struct {
+	http.ResponseWriter
+	onAccept func()
+	accepted bool
+}
+
+var _ http.Flusher = (*streamResponse)(nil) // etcd panics without it
+
+func (w *streamResponse) WriteHeader(status int) {
+	if status == http.StatusOK && !w.accepted {
+		w.accepted = true
+		w.onAccept()
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *streamResponse) Flush() { w.ResponseWriter.(http.Flusher).Flush() }
 
 // await returns nil as soon as a stream is open, and errUnreachable after the timeout.
 func (s *streams) await(ctx context.Context, timeout time.Duration) error {
