@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -313,17 +314,28 @@ func TestTwoMembersThatSwapAddressesAreFound(t *testing.T) {
 
 	for _, i := range []int{1, 2} {
 		defer stores[i].Close()
+		var results []error
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 			_, err := stores[i].MoveIfUnreachable(t.Context(), addressOf(urls[i]))
+			results = append(results, err)
 			own, _ := stores[i].PeerURLs()
 			if own == urls[i] {
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatalf("member %d is at %s, want %s: %v", i, own, urls[i], err)
+				t.Fatalf("member %d is at %s, want %s; %s; %d attempts, with errors: %v",
+					i, own, urls[i], moveConditions(t.Context(), stores[i], urls[0], urls[i]), len(results), errors.Join(results...))
 			}
 		}
 	}
 	must(t, stores[0].Close())
 	put(t, stores[1], "/without-the-first")
+}
+
+// moveConditions describes each condition under which MoveIfUnreachable keeps the URL without an error.
+func moveConditions(ctx context.Context, s *Store, caller, to string) string {
+	connected := s.streams.await(ctx, moveTimeout) == nil
+	reached, err := s.peers.callBack(ctx, caller, s.witness.process, addressOf(to))
+	return fmt.Sprintf("learner: %t, a peer connects: %t, leader (0 is none): %s, a callback reaches: %s (error: %v)",
+		s.isLearner(), connected, s.member.Leader(), reached, err)
 }
