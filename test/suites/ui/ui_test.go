@@ -156,7 +156,9 @@ func (p page) filter(text string) {
 
 // startBrowser returns the first window of a browser that runs until the test ends.
 func startBrowser(t *testing.T) page {
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.StartTimeout(patience))
+	// A session has its own share of the CPUs, so a browser that draws 5,000 pods does not starve the other.
+	ownSession := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} }
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.StartTimeout(patience), chromedp.ModifyCmdFunc(ownSession))
 	allocator, stop := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(stop)
 	return page{t, allocator}.newWindow()
