@@ -105,7 +105,10 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	in := Input{Now: now, Memory: m.memory, Thresholds: m.thresholds(), Signals: m.signals(node), Transition: m.cfg.Transition, MaxSoftGrace: m.cfg.MaxSoftGrace}
+	in := Input{
+		Now: now, Memory: m.memory, Thresholds: m.thresholds(), Signals: m.signals(node),
+		Transition: m.cfg.Transition, MaxSoftGrace: m.cfg.MaxSoftGrace,
+	}
 	var unmeasured error // the node's conditions and the removal of garbage do not depend on the pods' usage
 	if slices.ContainsFunc(m.candidates(), hasDiskLimits) {
 		unmeasured = m.measure(ctx, &in)
