@@ -107,7 +107,8 @@ func TestTCPProbe(t *testing.T) {
 		t.Errorf("open: %v", a)
 	}
 	listener.Close()
-	if a := tcpProbe(context.Background(), "127.0.0.1", port, time.Minute); a.verdict != Failure || !strings.Contains(a.output, "connection refused") {
+	a := tcpProbe(context.Background(), "127.0.0.1", port, time.Minute)
+	if a.verdict != Failure || !strings.Contains(a.output, "connection refused") {
 		t.Errorf("closed: %v", a)
 	}
 }
