@@ -126,6 +126,7 @@ func (s *Server) build(context.Context) (err error) {
 		return err
 	}
 	s.backend = registry.NewBackend(s.config.Etcd)
+	s.backend.Connected = s.config.Replica.Connected
 	keyServers, err := s.configureEncryption(s.lifetime)
 	if err != nil {
 		return err

@@ -42,6 +42,8 @@ type Backend struct {
 	Transformer func(schema.GroupResource) value.Transformer
 	// Stats has the number and size of each resource's objects, from which API Priority and Fairness estimates the cost of a list.
 	Stats request.StorageObjectCountTracker
+	// Connected returns a context that is canceled while etcd has no quorum. If nil, etcd is assumed to have one.
+	Connected func() context.Context
 
 	mu      sync.Mutex
 	cachers []*cacher.Cacher
@@ -100,6 +102,8 @@ func (b *Backend) noteUnreadable(err *UnreadableError) {
 	default:
 	}
 }
+
+func (b *Backend) hasQuorum() bool { return b.Connected == nil || b.Connected().Err() == nil }
 
 // Healthy returns an error if etcd does not respond.
 func (b *Backend) Healthy(ctx context.Context) error {
@@ -227,7 +231,7 @@ func (b *Backend) newWatchCache(
 		return nil, err
 	}
 	delegator := cacher.NewCacheDelegator(w.cacher, raw)
-	w.Interface, w.destroy = freshNamedLists{delegator, raw}, func() {
+	w.Interface, w.destroy = freshNamedLists{delegator, raw, b.hasQuorum}, func() {
 		delegator.Stop()
 		w.cacher.Stop()
 		destroy()

@@ -16,11 +16,12 @@ const namedListTimeout = 3 * time.Second
 // finished rollout. The cache still answers while etcd does not.
 type freshNamedLists struct {
 	storage.Interface
-	raw storage.Interface
+	raw       storage.Interface
+	hasQuorum func() bool
 }
 
 func (s freshNamedLists) GetList(ctx context.Context, key string, o storage.ListOptions, out runtime.Object) error {
-	if !o.Recursive && o.ResourceVersion == "0" && o.ResourceVersionMatch == "" {
+	if !o.Recursive && o.ResourceVersion == "0" && o.ResourceVersionMatch == "" && s.hasQuorum() {
 		ctx, cancel := context.WithTimeout(ctx, namedListTimeout)
 		defer cancel()
 		if s.raw.GetList(ctx, key, storage.ListOptions{Predicate: o.Predicate}, out) == nil {

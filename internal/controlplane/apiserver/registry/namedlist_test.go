@@ -52,11 +52,19 @@ func TestTheCacheServesListsWhileEtcdIsSilent(t *testing.T) {
 			Interface: listFunc{list: context.Context.Err},
 			raw:       listFunc{list: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }},
 		}
-		for recursive, want := range map[bool]time.Duration{false: namedListTimeout, true: 0} {
+		for name, c := range map[string]struct {
+			recursive, hasQuorum bool
+			want                 time.Duration
+		}{
+			"one name":                {hasQuorum: true, want: namedListTimeout},
+			"one name without quorum": {},
+			"all names":               {recursive: true, hasQuorum: true},
+		} {
 			began, options := time.Now(), anyVersion
-			options.Recursive = recursive
-			if err := s.GetList(t.Context(), "/pods/n/p", options, nil); err != nil || time.Since(began) != want {
-				t.Errorf("recursive %t: got %v after %v, want the cache's list after %v", recursive, err, time.Since(began), want)
+			options.Recursive = c.recursive
+			s.hasQuorum = func() bool { return c.hasQuorum }
+			if err := s.GetList(t.Context(), "/pods/n/p", options, nil); err != nil || time.Since(began) != c.want {
+				t.Errorf("%s: got %v after %v, want the cache's list after %v", name, err, time.Since(began), c.want)
 			}
 		}
 	})
