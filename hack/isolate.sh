@@ -64,5 +64,5 @@ route add unreachable 198.51.100.53
 END
 
 # The scheduler divides the CPUs among sessions, and a cluster has several. Test binaries that share one would starve
-# next to the e2e tests. timeout only passes on the signals that the terminal no longer delivers.
-exec timeout --foreground 0 setsid setpriv --pdeathsig KILL "$@"
+# next to the e2e tests. The two timeout commands only pass on the terminal's signals: into the session, and to its process group.
+exec timeout --foreground 0 setsid setpriv --pdeathsig TERM timeout 0 "$@"

@@ -35,7 +35,7 @@ func TestIsolatedTestsNeitherSeeNorChangeTheHostsCluster(t *testing.T) {
 		env | grep -E '^(KUBECONFIG|PROA_CLUSTER|SUDO_UID)=' || :
 		[ "$PROA_TRUSTED_UIDS" = 1000 ] || echo "does not trust the caller of sudo"
 		grep -q host /var/lib/other/file || echo "lacks the files of other software"
-		[ "$(cut -d ' ' -f 6 /proc/$$/stat)" = $$ ] || echo "shares its session's CPU time"
+		[ "$(cut -d ' ' -f 6 /proc/$$/stat)" = $PPID ] || echo "shares its session's CPU time"
 		ss -Hltn "sport = $PORT"`
 	const isolate = "../../../hack/isolate.sh"
 	cmd := exec.Command(isolate, "sh", "-ec", onHost, isolate, inTest)
