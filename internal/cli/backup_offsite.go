@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cli/command"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/cluster/operation/gateway"
 	"github.com/proa-project/proa/internal/cluster/operation/offsite"
 	"github.com/proa-project/proa/internal/cluster/state/backup"
 	"github.com/proa-project/proa/internal/cluster/state/control"
@@ -217,6 +218,11 @@ func (h owner) listBucket(ctx context.Context, opts command.RestoreOptions, url 
 // reportResumedBackups tells the user of a restore where the cluster will upload to.
 func reportResumedBackups(out io.Writer, l layout.Layout, b settings.Backup) {
 	if !b.To.IsSet() {
+		return
+	}
+	if b.To.Dir != "" && gateway.InContainer() {
+		fmt.Fprintf(out, "a cluster in a container cannot resume its backups to %s: "+
+			"start it with --backup-to s3://BUCKET/PREFIX, or with --backup-to=\"\"\n", b.To)
 		return
 	}
 	how := "encrypted"

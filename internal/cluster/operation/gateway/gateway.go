@@ -49,11 +49,14 @@ type cluster struct {
 	daemonProxy []string // see takeProxy
 }
 
+// InContainer reports whether this process runs in a container of the driver.
+func InContainer() bool { return os.Getenv(link.NameEnv) != "" && os.Getenv(container.Env) != "" }
+
 // Run runs the gateway with its command-line arguments.
 func Run(ctx context.Context, args []string) (err error) {
 	c := cluster{name: os.Getenv(link.NameEnv), ephemeral: os.Getenv(link.EphemeralEnv) != "", daemonProxy: takeProxy()}
 	mode := map[string]func(cluster, context.Context) error{"init": cluster.init, "session": cluster.session, "relay": cluster.relay}[strings.Join(args, " ")]
-	if mode == nil || c.name == "" || os.Getenv(container.Env) == "" {
+	if mode == nil || !InContainer() {
 		return errors.New("the gateway is started by `proa up --driver docker`")
 	}
 	if c.layout, err = layout.For(link.DataDir(c.name)); err != nil {
@@ -69,6 +72,7 @@ func (c cluster) init(ctx context.Context) error {
 	if err := errors.Join(container.Prepare(), os.MkdirAll(link.StateDir(c.name), 0o700)); err != nil {
 		return err
 	}
+	removeScratch(link.ScratchPrefix)
 	// Docker turns IPv6 off in an IPv4 network, but a dual-stack cluster needs it inside. The kernel may lack it.
 	_ = os.WriteFile("/proc/sys/net/ipv6/conf/all/disable_ipv6", []byte("0"), 0)
 	shared, err := unixsocket.Listen(sharedControl(c.name))

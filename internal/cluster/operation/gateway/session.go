@@ -68,6 +68,14 @@ func (c cluster) session(ctx context.Context) error {
 	return err
 }
 
+// removeScratch deletes the directories of sessions that were killed with the container. They may hold copies of backups.
+func removeScratch(prefix string) {
+	dirs, _ := filepath.Glob(prefix + "*") // the pattern is valid
+	for _, dir := range dirs {
+		_ = os.RemoveAll(dir) // the cluster can start without the space
+	}
+}
+
 // run runs a command and returns its exit code. Cancelling ctx interrupts it, as Ctrl-C does.
 func (c cluster) run(ctx context.Context, command link.Command, data ssh.Channel, shown *window) (code int, err error) {
 	if command.Template != "" && command.Template != c.name {
