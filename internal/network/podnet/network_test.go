@@ -308,7 +308,7 @@ func TestLinksAreCreatedWithTheirHardwareAddress(t *testing.T) {
 	n := start(t, c)
 	attach(t, n, "a", netnstest.New(t, "a"))
 	tunnel := NewTunnel(c.ClusterID, 78, []netip.Prefix{c.Subnets[0].Pods}, c.Filter)
-	if err := tunnel.Sync([]Peer{{Pods: netip.MustParsePrefix("10.255.7.0/24"), Machine: netip.MustParseAddr("192.0.2.3")}}); err != nil {
+	if err := tunnel.Sync([]Peer{plainPeer(netip.MustParseAddr("192.0.2.3"))}); err != nil {
 		t.Fatal(err)
 	}
 

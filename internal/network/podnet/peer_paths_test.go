@@ -117,7 +117,7 @@ func TestPodsReachANodeBehindANAT(t *testing.T) {
 				in.expect("datagram")
 			}
 
-			a.sync(t, Peer{Pods: netip.MustParsePrefix("10.255.7.0/24"), Machine: b.peer.Machine})
+			a.sync(t, plainPeer(b.peer.Machine))
 			if entries := run(t, a.path, "bridge fdb show dev %s | wc -l", a.tunnel.name); entries != "1\n" {
 				t.Errorf("the entry of the removed peer remains: %s", entries)
 			}

@@ -59,6 +59,11 @@ func newHostPair(t *testing.T, mtu int) (a, b *testHost) {
 	return a, b
 }
 
+// plainPeer returns a third node that is reached over VXLAN, whether or not this kernel has WireGuard.
+func plainPeer(machine netip.Addr) Peer {
+	return Peer{Pods: netip.MustParsePrefix("10.255.7.0/24"), Machine: machine, noWireGuard: true}
+}
+
 // join two namespaces by a link, as 192.0.2.1 and 192.0.2.2, and 2001:db8::1 and 2001:db8::2.
 func join(t *testing.T, a, b string, mtu int) {
 	t.Helper()
@@ -176,7 +181,7 @@ func TestTunnelFollowsItsPeers(t *testing.T) {
 	a, b := newHostPair(t, 1500)
 	other := b.peer
 	other.Machine = netip.MustParseAddr("192.0.2.9")
-	third := Peer{Pods: netip.MustParsePrefix("10.255.7.0/24"), Machine: netip.MustParseAddr("192.0.2.3")}
+	third := plainPeer(netip.MustParseAddr("192.0.2.3"))
 	entries := func() (routes, forwarding []string) {
 		within(t, a.path, func() error {
 			link, err := netlink.LinkByName(a.tunnel.name)
