@@ -66,8 +66,9 @@ func goTests(group, dir, wrapper, tests string) suite {
 }
 
 // loadModules loads br_netfilter, as hack/setup.sh does, and loop, which CI's kernel has built in. A container gets only
-// the loop devices that exist when it starts.
-const loadModules = "modprobe -a br_netfilter loop\n"
+// the loop devices that exist when it starts. The legacy iptables would load their tables with /sbin/modprobe, which
+// CI's container has and this one lacks.
+const loadModules = "modprobe -a br_netfilter loop ip_tables ip6_tables\n"
 
 // asInCI runs a command in a new container with the options of .github/workflows/ci.yml, and the VM's programs and modules.
 // As there, the command is isolated and must leave nothing behind.
