@@ -117,7 +117,7 @@ func retireKeys(t *testing.T, c *cluster.Cluster) {
 }
 
 func TestRevocationAndKeyRotation(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s, first, agent := twoNodes(t)
 	second := onMachine(t)
 	if err := second.JoinAsServer(t.Context(), s.cluster, "other"); err != nil {

@@ -26,7 +26,7 @@ func (s *session) awaitInternalIP(name string, want netip.Addr) (node *v1.Node) 
 }
 
 func TestInternalIPIsTheHostsOnceAnotherHostHasJoined(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s := alone(t)
 	first, second := s.node(), onMachine(t)
 	s.apply(busybox("early", shell, "  hostNetwork: true") + "---" + busybox("near", shell, ""))

@@ -10,7 +10,7 @@ import (
 )
 
 func TestBackupRestoresAgentVolumes(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s, _, second := twoNodes(t)
 	proa := func(c *cluster.Cluster, succeeds bool, args ...string) string {
 		t.Helper()

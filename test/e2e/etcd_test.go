@@ -153,7 +153,7 @@ func TestExternalEtcd(t *testing.T) {
 
 // TestTwoServersOnAnExternalEtcd checks that either server alone is sufficient with an external etcd.
 func TestTwoServersOnAnExternalEtcd(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	second := onMachine(t)
 	e := startEtcd(t, second.Machine.Host)
 	first := newCluster(t, "--etcd-servers", e.url, "--etcd-cafile", e.ca, "--etcd-certfile", e.cert, "--etcd-keyfile", e.key)

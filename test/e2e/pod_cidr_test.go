@@ -11,7 +11,7 @@ import (
 )
 
 func TestNodeJoinsFullClusterAfterPodCIDRIsAdded(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	around, routed := harness.Range(t), harness.Range(t)
 	first, added := netip.PrefixFrom(around.Addr(), 23), netip.PrefixFrom(harness.Range(t).Addr(), 20)
 	c := newCluster(t, "--cluster-cidr", first.String())

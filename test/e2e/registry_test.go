@@ -51,7 +51,7 @@ func pullFailed(p *v1.Pod) bool {
 }
 
 func TestRegistry(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	port := harness.Port(t)
 	c := newCluster(t, fmt.Sprint("--registry=", port))
 	s := onCluster(t, c)

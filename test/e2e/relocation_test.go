@@ -86,7 +86,7 @@ func (s relocation) wantRow(namespace, row, node string) {
 }
 
 func TestMoveAndRestoreOfClaimsInARunningCluster(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	session, first, second := twoNodes(t)
 	s := relocation{session}
 	s.kubectl("cordon", "second")

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,11 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/internal/sys/osthread"
 	"github.com/proa-project/proa/internal/sys/waittest"
 	"github.com/proa-project/proa/test/lib/cluster"
 	"github.com/proa-project/proa/test/lib/harness"
@@ -20,6 +24,24 @@ import (
 
 // silence is the timeout for an unresponsive node to be considered lost.
 const silence = 90 * time.Second
+
+// parallelUnlessWireGuard replaces t.Parallel in a test that joins simulated hosts to a server on the real one. Clusters
+// share the host's VXLAN port, but only one can have its WireGuard port, and the others cannot reach their other hosts.
+// A cluster with local nodes takes that port too, so no other test may run meanwhile.
+func parallelUnlessWireGuard(t *testing.T) {
+	t.Helper()
+	err := osthread.Do(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return err
+		}
+		return netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: "probe"}})
+	})
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.Parallel()
+	} else if err != nil {
+		t.Fatalf("probe the kernel for WireGuard: %v", err)
+	}
+}
 
 // onMachine returns a cluster on a simulated host. It must leave nothing behind after the test.
 func onMachine(t *testing.T) *cluster.Cluster {
@@ -69,7 +91,7 @@ func on(node, more string) string {
 }
 
 func TestSecondNode(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s, first, second := twoNodes(t)
 	s.contains(s.kubectl("get", "nodes"), "second", first)
 	s.apply(busybox("web", "echo began; "+httpd, on("second", "")) + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1))
@@ -112,7 +134,7 @@ func TestSecondNode(t *testing.T) {
 
 // TestIPv6OnlyHosts runs IPv4 pods on hosts that are connected only by IPv6.
 func TestIPv6OnlyHosts(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s := alone(t)
 	first, second, third := s.node(), onMachineOf(t, cluster.NewMachineIPv6), onMachineOf(t, cluster.NewMachineIPv6)
 	if err := second.Join(t.Context(), s.cluster, "second"); err != nil {
@@ -250,7 +272,7 @@ func nodeIsLost(s *session, second *cluster.Cluster) {
 
 // TestInvalidJoins checks that a node with a wrong token, CA hash or node name cannot join.
 func TestInvalidJoins(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s := alone(t)
 	second := onMachine(t)
 	machine := second.Machine

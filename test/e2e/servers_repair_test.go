@@ -20,7 +20,7 @@ import (
 // TestRepairsKeepOneCluster takes one cluster through an operator's mistakes and repairs, following the advice of each error.
 // Its first server does not have the default etcd port, which TestMain takes.
 func TestRepairsKeepOneCluster(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s := alone(t)
 	r := repairs{session: s, first: s.cluster, second: onMachine(t), third: onMachine(t), backup: filepath.Join(t.TempDir(), "backup.tar.zst")}
 	r.failedJoinIsRolledBack()

@@ -114,7 +114,7 @@ func kubectlByName(t *testing.T, all []*cluster.Cluster) {
 }
 
 func TestThreeServers(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	all, clients := threeServers(t)
 	status, err := all[0].Status(t.Context())
 	if err != nil || len(status.Servers) != 3 {
@@ -247,7 +247,7 @@ func TestScaleServersUpAndDown(t *testing.T) {
 // TestRecoverFromQuorumLoss checks how the last of three servers behaves without a quorum, and that it can be
 // recovered as a single-server cluster.
 func TestRecoverFromQuorumLoss(t *testing.T) {
-	t.Parallel()
+	parallelUnlessWireGuard(t)
 	s, others := alone(t), []*cluster.Cluster{onMachine(t), onMachine(t)}
 	s.apply(busybox("stays", shell, ""))
 	before := s.ready("stays").Status.ContainerStatuses[0]
