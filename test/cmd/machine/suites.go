@@ -25,10 +25,10 @@ func kernelParts() []part {
 	return append(parts, goTests("container", "test/e2e", asInCI, kernelE2E).part())
 }
 
-// The tests of test/e2e that depend on the cgroup version, swap or AppArmor, and one that systemd could disturb.
+// The tests of test/e2e that depend on the cgroup version, swap, AppArmor or WireGuard, and one that systemd could disturb.
 const (
 	kernelE2E = "RootlessUser|ResizeInPlace|CgroupLimitsInContainer|OutOfMemory.*|PodsCannotUseReservedMemory|ResourceUsage|" +
-		"SysctlsAndAppArmor|UserNamespace|CapabilitiesAndPrivileges|ReadOnlySysCoversHostCgroups"
+		"SysctlsAndAppArmor|UserNamespace|CapabilitiesAndPrivileges|ReadOnlySysCoversHostCgroups|Registry"
 	systemdE2E = "PodsSurviveServerKill"
 )
 
