@@ -134,8 +134,11 @@ func (c Config) pastaArguments(pidFile string) []string {
 // pastaAddressing lists alternative flags of pasta, in order of preference. By default, the namespace gets the host's own
 // address, at which pods then cannot reach the host.
 var pastaAddressing = [][]string{
+	// The node port of a private load balancer responds only at the loopback address, so connections must arrive there.
+	{"--map-guest-addr", mappedHost, "--host-lo-to-ns-lo"},
+	// Releases before October 2024 do that by default.
 	{"--map-guest-addr", mappedHost},
-	// Releases before August 2024 lack that flag.
+	// Releases before August 2024 lack both flags.
 	staticAddress,
 	// On a host without a gateway, pasta has no interface whose configuration it could copy.
 	append([]string{"--interface", "lo", "--ns-ifname", "eth0", "--mac-addr", "52:55:0a:00:02:02"}, staticAddress...),
