@@ -41,3 +41,23 @@ func checkLongLog(p page) {
 	p.see("[...long.output.childNodes].every((block) => block.tagName === 'DIV' && block.textContent.length < 20000)")
 	p.see("long.output.textContent.trimEnd().endsWith('4999')")
 }
+
+// checkBurst delivers batches faster than the page can draw them.
+func checkBurst(p page) {
+	evaluate[bool](p, `import('./api.js').then(({ stream }) => {
+		const real = WebSocket;
+		for (const end of ['waits', 'ends', 'stops']) {
+			let socket;
+			const calls = window[end] = [];
+			window.WebSocket = class { constructor() { socket = this; } close() {} };
+			const stop = stream('log', { receive: (batch) => calls.push(batch.join('')), lost() {}, ended: () => calls.push('end') });
+			window.WebSocket = real;
+			for (const n of [1, 2, 3]) socket.onmessage({ data: JSON.stringify([n]) });
+			if (end === 'ends') socket.onclose({ code: 1000 });
+			if (end === 'stops') stop();
+			if (end === 'waits') window.stopWaiting = stop;
+		}
+	}), true`)
+	p.see("window.waits?.join() === '1,23'")
+	p.see("(stopWaiting(), ends.join() === '1,23,end' && stops.join() === '1')")
+}

@@ -41,6 +41,34 @@ export const json = async (path, options) => (await request(path, options)).json
 // Three of proa's heartbeats. A suspended process or a dead SSH tunnel does not close its connections.
 const silence = 15_000;
 
+const mostWaiting = 2000; // messages, as in one of proa's batches
+
+/**
+ * paced merges the batches that arrive while the browser rests from the previous ones, for four times as long as those
+ * took. Otherwise a slow browser would fall ever further behind a busy log, and with it the rest of the page.
+ * @param {(batch: object[]) => void} receive
+ * @returns {{ add: (batch: object[]) => void, flush: () => void, discard: () => void }}
+ */
+function paced(receive) {
+  let waiting, resting;
+  function discard() {
+    clearTimeout(resting);
+    waiting = resting = undefined;
+  }
+  function flush() {
+    const batch = waiting, began = performance.now();
+    discard();
+    if (!batch) return;
+    receive(batch);
+    resting = setTimeout(flush, Math.min(4 * (performance.now() - began), 5000));
+  }
+  function add(batch) {
+    waiting = (waiting ?? []).concat(batch);
+    if (!resting || waiting.length >= mostWaiting) flush();
+  }
+  return { add, flush, discard };
+}
+
 /**
  * stream calls receive with each batch of a stream's messages. After a failure it calls lost, and starts the stream
  * over. It returns a function that stops it.
@@ -50,6 +78,7 @@ const silence = 15_000;
  */
 export function stream(path, on) {
   let socket, timer, stopped;
+  const batches = paced(on.receive);
   function after(ms, next) {
     clearTimeout(timer);
     timer = setTimeout(next, ms);
@@ -57,11 +86,13 @@ export function stream(path, on) {
   function open() {
     socket = new WebSocket(new URL(path, location.href.replace(/^http/, 'ws')));
     socket.onopen = on.opened;
-    socket.onmessage = (e) => { after(silence, lose); on.receive(JSON.parse(e.data)); };
+    socket.onmessage = (e) => { after(silence, lose); batches.add(JSON.parse(e.data)); };
     socket.onclose = (e) => { if (e.code === 1000) { close(); on.ended?.(); } else lose(); };
     after(silence, lose);
   }
   function close() {
+    if (stopped) batches.discard();
+    else batches.flush();
     clearTimeout(timer);
     socket.onopen = socket.onmessage = socket.onclose = null;
     socket.close();
