@@ -199,6 +199,7 @@ func (f *fixture) run(t *testing.T, change func(*Container), i *injector) (strin
 	c.Streams = [3]*os.File{stdin, stdout, nil}
 	var pid int
 	err = osthread.Do(func() (err error) {
+		defer i.spareThread()
 		if err = i.attach(); err == nil {
 			pid, err = f.launcher.start(t.Context(), c, f.fifo)
 		}

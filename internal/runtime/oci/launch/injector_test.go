@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -20,6 +22,8 @@ type injector struct {
 	call       int32 // the number of the call that failed
 	inLauncher bool  // it was made by launch.c
 
+	thread              int         // the ID of the thread that called attach
+	exiting             atomic.Bool // its remaining calls are those of Go's runtime and the C library
 	stopRead, stopWrite *os.File
 	stopped             chan struct{}
 }
@@ -50,6 +54,7 @@ type response struct {
 
 // attach installs the filter on the calling thread.
 func (i *injector) attach() (err error) {
+	i.thread = unix.Gettid()
 	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}}
 	for n, call := range runtimeCalls {
 		filter = append(filter, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ, K: call, Jt: uint8(len(runtimeCalls) - n)})
@@ -77,7 +82,16 @@ func (i *injector) attach() (err error) {
 	return nil
 }
 
+// spareThread lets all further calls of the attached thread succeed. Those of its descendants still count.
+func (i *injector) spareThread() { i.exiting.Store(true) }
+
+// stop waits for the attached thread to exit, and then closes the listener, which makes every reported call fail with
+// ENOSYS. The thread outlives osthread.Do, and on its way out the runtime may map memory or wake the poller. A failure
+// there would end the test binary without a message, since the thread could not write one either.
 func (i *injector) stop() {
+	for unix.Tgkill(unix.Getpid(), i.thread, 0) == nil {
+		time.Sleep(100 * time.Microsecond)
+	}
 	_ = i.stopWrite.Close()
 	<-i.stopped
 	_ = i.stopRead.Close()
@@ -101,6 +115,9 @@ func (i *injector) supervise(listener int) {
 			continue // a signal has interrupted the call, which will be restarted
 		}
 		counts, inLauncher := classify(call)
+		if int(call.PID) == i.thread && i.exiting.Load() {
+			counts = false
+		}
 		reply := response{ID: call.ID, Flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 		if counts && seen == i.n {
 			reply = response{ID: call.ID, Error: -int32(i.errno)}
