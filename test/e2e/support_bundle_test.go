@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
+// This test is not parallel: nft starts a listing over whenever another cluster changes its rules, and a bundle waits only 20 s.
 func TestASupportBundleHasNoSecrets(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t)
 	registries := read(c.Data, "registries.yaml") + "\n  private.example: {username: u, password: PLANTED-registry}\n"
 	if err := os.WriteFile(filepath.Join(c.Data, "registries.yaml"), []byte(registries), 0o600); err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// scriptTimeout bounds a script of Run.
-const scriptTimeout = 5 * time.Minute
+// scriptTimeout ends a script of Run that hangs. One script may start five clusters in turn, on a busy host.
+const scriptTimeout = 15 * time.Minute
 
 // Quote quotes text as one word of a shell.
 func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
