@@ -59,5 +59,5 @@ func checkBurst(p page) {
 		}
 	}), true`)
 	p.see("window.waits?.join() === '1,23'")
-	p.see("(stopWaiting(), ends.join() === '1,23,end' && stops.join() === '1')")
+	p.see("(stopWaiting(), ends.join() === '1,23,end' && stops.join() === '1,23')")
 }

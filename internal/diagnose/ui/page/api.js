@@ -41,32 +41,29 @@ export const json = async (path, options) => (await request(path, options)).json
 // Three of proa's heartbeats. A suspended process or a dead SSH tunnel does not close its connections.
 const silence = 15_000;
 
-const mostWaiting = 2000; // messages, as in one of proa's batches
+const maxPending = 2000; // messages, as in one of proa's batches
 
 /**
- * paced merges the batches that arrive while the browser rests from the previous ones, for four times as long as those
- * took. Otherwise a slow browser would fall ever further behind a busy log, and with it the rest of the page.
+ * throttled calls receive, then pauses for four times as long as that call took, and merges the batches that arrive meanwhile.
+ * Otherwise a slow browser would fall ever further behind a busy log, and with it the rest of the page.
  * @param {(batch: object[]) => void} receive
- * @returns {{ add: (batch: object[]) => void, flush: () => void, discard: () => void }}
+ * @returns {{ add: (batch: object[]) => void, flush: () => void }}
  */
-function paced(receive) {
-  let waiting, resting;
-  function discard() {
-    clearTimeout(resting);
-    waiting = resting = undefined;
-  }
+function throttled(receive) {
+  let pending, timer;
   function flush() {
-    const batch = waiting, began = performance.now();
-    discard();
+    const batch = pending, began = performance.now();
+    clearTimeout(timer);
+    pending = timer = undefined;
     if (!batch) return;
     receive(batch);
-    resting = setTimeout(flush, Math.min(4 * (performance.now() - began), 5000));
+    timer = setTimeout(flush, Math.min(4 * (performance.now() - began), 5000));
   }
   function add(batch) {
-    waiting = (waiting ?? []).concat(batch);
-    if (!resting || waiting.length >= mostWaiting) flush();
+    pending = (pending ?? []).concat(batch);
+    if (!timer || pending.length >= maxPending) flush();
   }
-  return { add, flush, discard };
+  return { add, flush };
 }
 
 /**
@@ -78,7 +75,7 @@ function paced(receive) {
  */
 export function stream(path, on) {
   let socket, timer, stopped;
-  const batches = paced(on.receive);
+  const batches = throttled(on.receive);
   function after(ms, next) {
     clearTimeout(timer);
     timer = setTimeout(next, ms);
@@ -91,8 +88,7 @@ export function stream(path, on) {
     after(silence, lose);
   }
   function close() {
-    if (stopped) batches.discard();
-    else batches.flush();
+    batches.flush(); // a deleted pod's last lines cannot be read again
     clearTimeout(timer);
     socket.onopen = socket.onmessage = socket.onclose = null;
     socket.close();
