@@ -27,7 +27,7 @@
 // # ResourceQuotas
 //
 // The quota controller updates the status of ResourceQuotas. The admission plugin enforces the quotas and adds each
-// new object to status.used. This controller recalculates status.used when objects are deleted or use fewer resources.
+// new object to status.used. This controller recalculates status.used when objects are created, changed or deleted.
 // It also recalculates after each increase, because an admitted request can still fail, for example with AlreadyExists.
 //
 // # Storage version migration

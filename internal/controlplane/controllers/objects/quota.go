@@ -38,7 +38,7 @@ const (
 const settling = time.Second
 
 // unknownToAdmission is how long admission may take to see a new quota or new limits. Until then, the controller counts
-// new objects itself.
+// new objects immediately.
 const unknownToAdmission = 10 * time.Second
 
 // QuotaConfig holds the controller's dependencies.
@@ -195,8 +195,9 @@ func (c *quotaController) enqueue(r schema.GroupResource, old, current any) {
 	}
 }
 
-// createdOrDeleted returns the keys of the quotas to recalculate. A deletion affects all of the object's quotas. A
-// creation affects only quotas whose limits are so recent that admission may not have counted the object.
+// createdOrDeleted returns the keys of the quotas to recalculate now: all of a deleted object's, and those of a new
+// object whose limits are so recent that admission may not have charged them. A new object's other quotas are
+// recalculated after a delay, because a slow write loses its charge to a recalculation that precedes it.
 func (c *quotaController) createdOrDeleted(r schema.GroupResource, old, current any) []string {
 	affected := func(q *v1.ResourceQuota) bool { return limits(q, r) }
 	switch {
@@ -205,10 +206,15 @@ func (c *quotaController) createdOrDeleted(r schema.GroupResource, old, current 
 	case old != nil:
 		return nil
 	}
-	return slices.DeleteFunc(c.quotasOf(current, affected), func(key string) bool {
-		last, known := c.limited.Load(key)
-		return !known || c.Clock.Since(last.(time.Time)) > unknownToAdmission
-	})
+	var recent []string
+	for _, key := range c.quotasOf(current, affected) {
+		if last, known := c.limited.Load(key); known && c.Clock.Since(last.(time.Time)) <= unknownToAdmission {
+			recent = append(recent, key)
+		} else {
+			c.loop.AddAfter(key, settling)
+		}
+	}
+	return recent
 }
 
 // usageChanged returns an event handler that requeues the quotas of which an updated object uses a different amount,

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,8 +16,19 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Admission sees a new quota only after a delay. Objects created in the meantime are still counted.
-func TestObjectsCreatedRightAfterTheirQuotaAreCounted(t *testing.T) {
+// An object has no charge if admission did not see its quota yet, or if it took so long to store that the charge was taken back.
+func TestObjectsWithoutAChargeAreCounted(t *testing.T) {
+	for name, c := range map[string]struct{ quotaAge, within time.Duration }{
+		"new quota": {2 * settling, 0},
+		"old quota": {time.Minute, settling},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { countUncharged(t, c.quotaAge, c.within) })
+		})
+	}
+}
+
+func countUncharged(t *testing.T, quotaAge, within time.Duration) {
 	ctx := t.Context()
 	client := fake.NewClientset()
 	factory := informer.New(client)
@@ -24,36 +36,30 @@ func TestObjectsCreatedRightAfterTheirQuotaAreCounted(t *testing.T) {
 	loop, err := NewQuotaController(QuotaConfig{
 		Client: client, Informers: factory, Clock: clock.RealClock{}, Shared: factory.Informer, Watched: watched,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	reconciletest.Run(t, factory, loop)
 
 	meta := metav1.ObjectMeta{Namespace: "ns", Name: "x"}
-	await := func(want v1.ResourceList) {
+	uses := func(after time.Duration, want v1.ResourceList) {
 		t.Helper()
-		var used v1.ResourceList
-		for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-			q, err := client.CoreV1().ResourceQuotas("ns").Get(ctx, "x", metav1.GetOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if used = q.Status.Used; equality.Semantic.DeepEqual(used, want) {
-				return
-			}
+		synctest.Sleep(after)
+		q, err := client.CoreV1().ResourceQuotas("ns").Get(ctx, "x", metav1.GetOptions{})
+		check(t, err)
+		if !equality.Semantic.DeepEqual(q.Status.Used, want) {
+			t.Fatalf("used %v, want %v", q.Status.Used, want)
 		}
-		t.Fatalf("used %v, want %v", used, want)
 	}
 	quota := &v1.ResourceQuota{ObjectMeta: meta, Spec: v1.ResourceQuotaSpec{Hard: amounts("pods", "9", "configmaps", "9")}}
 	_, err = client.CoreV1().ResourceQuotas("ns").Create(ctx, quota, metav1.CreateOptions{})
 	check(t, err)
-	await(amounts("pods", "0", "configmaps", "0"))
+	uses(quotaAge, amounts("pods", "0", "configmaps", "0"))
 	_, err = client.CoreV1().Pods("ns").Create(ctx, &v1.Pod{ObjectMeta: meta}, metav1.CreateOptions{})
 	check(t, err)
-	await(amounts("pods", "1", "configmaps", "0"))
+	uses(within, amounts("pods", "1", "configmaps", "0"))
+	synctest.Sleep(2 * settling) // past the recalculation that follows the increase
 	_, err = client.CoreV1().ConfigMaps("ns").Create(ctx, &v1.ConfigMap{ObjectMeta: meta}, metav1.CreateOptions{})
 	check(t, err)
-	await(amounts("pods", "1", "configmaps", "1"))
+	uses(within, amounts("pods", "1", "configmaps", "1"))
 }
 
 func check(t *testing.T, err error) {
