@@ -28,7 +28,8 @@
 //
 // The quota controller updates the status of ResourceQuotas. The admission plugin enforces the quotas and adds each
 // new object to status.used. This controller recalculates status.used when objects are created, changed or deleted.
-// It also recalculates after each increase, because an admitted request can still fail, for example with AlreadyExists.
+// It also recalculates after each change of status.used, because an admitted request can still fail, for example with
+// AlreadyExists.
 //
 // # Storage version migration
 //

@@ -91,7 +91,7 @@ func NewQuotaController(config QuotaConfig) (*reconcile.Loop, error) {
 	c.loop.RunAlongside(c.monitors.stopWith)
 	failed := []error{
 		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.atOnce(c.limitsChanged)),
-		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.usageRose),
+		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.statusChanged),
 		c.loop.WatchChanges(informer.Pods(config.Informers).Informer(), usageChanged(c, c.podUsage)),
 		c.loop.WatchChanges(informer.Services(config.Informers).Informer(), usageChanged(c, serviceUsage)),
 		c.loop.WatchChanges(informer.PersistentVolumeClaims(config.Informers).Informer(), usageChanged(c, claimUsage)),
@@ -130,9 +130,9 @@ func (c *quotaController) limitsChanged(old, current any) []string {
 	return changed
 }
 
-// usageRose requeues a quota when the admission plugin increases its status.used. The requeue is delayed so that the
-// newly admitted object can reach the informer caches first.
-func (c *quotaController) usageRose(old, current any) []string {
+// statusChanged requeues a quota whose status.used has changed. After an increase, the delay lets the admitted object
+// reach the informer caches first. After a decrease, a recalculation may have compared its result with the older status.
+func (c *quotaController) statusChanged(old, current any) []string {
 	q, exists := current.(*v1.ResourceQuota)
 	before, existed := old.(*v1.ResourceQuota)
 	switch {
@@ -141,8 +141,10 @@ func (c *quotaController) usageRose(old, current any) []string {
 		c.monitors.retain(func(r schema.GroupResource) bool { return len(c.limiting(r)) > 0 })
 		c.limited.Delete(reconcile.KeyOf(before))
 		c.risen.Delete(reconcile.KeyOf(before))
-	case existed && isLower(q.Status.Used, before.Status.Used):
-		c.risen.Store(reconcile.KeyOf(q), c.Clock.Now())
+	case existed && !library.Equals(q.Status.Used, before.Status.Used):
+		if isLower(q.Status.Used, before.Status.Used) {
+			c.risen.Store(reconcile.KeyOf(q), c.Clock.Now())
+		}
 		c.loop.AddAfter(reconcile.KeyOf(q), settling)
 	}
 	return nil

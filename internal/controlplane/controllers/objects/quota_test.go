@@ -60,6 +60,13 @@ func countUncharged(t *testing.T, quotaAge, within time.Duration) {
 	_, err = client.CoreV1().ConfigMaps("ns").Create(ctx, &v1.ConfigMap{ObjectMeta: meta}, metav1.CreateOptions{})
 	check(t, err)
 	uses(within, amounts("pods", "1", "configmaps", "1"))
+
+	// The controller's own write arrives like this when its cache of quotas is behind those of the objects.
+	synctest.Sleep(2 * settling)
+	quota.Status = v1.ResourceQuotaStatus{Hard: quota.Spec.Hard, Used: amounts("pods", "0", "configmaps", "1")}
+	_, err = client.CoreV1().ResourceQuotas("ns").UpdateStatus(ctx, quota, metav1.UpdateOptions{})
+	check(t, err)
+	uses(settling, amounts("pods", "1", "configmaps", "1"))
 }
 
 func check(t *testing.T, err error) {
