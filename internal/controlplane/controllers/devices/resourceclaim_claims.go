@@ -40,11 +40,10 @@ func NewClaimController(client kubernetes.Interface, factory informer.Factory) (
 
 // podEnded returns the keys of a pod's claims if the pod has terminated or been deleted.
 func podEnded(old, current any) []string {
-	before, had := old.(*v1.Pod)
 	now, has := current.(*v1.Pod)
 	switch {
-	case had && (!has || before.UID != now.UID):
-		return claimKeys(before)
+	case !has:
+		return claimKeys(old.(*v1.Pod))
 	case isDone(now):
 		return claimKeys(now)
 	}

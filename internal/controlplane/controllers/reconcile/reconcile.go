@@ -142,7 +142,8 @@ func (l *Loop) Watch(informer cache.SharedIndexInformer, keys func(object any) [
 }
 
 // WatchChanges is like Watch, but passes both the old and the current object. The old object is nil for a creation, and
-// the current object is nil for a deletion.
+// the current object is nil for a deletion. If both are set, they have the same UID: an informer that relists reports a
+// recreated object as an update, which is passed on as a deletion and a creation.
 func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, current any) []string) error {
 	add := func(old, current any) {
 		for _, k := range keys(old, current) {
@@ -150,8 +151,14 @@ func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, c
 		}
 	}
 	registration, err := informer.AddEventHandler(contain.Handler(l.Name, cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(o any) { add(nil, o) },
-		UpdateFunc: add,
+		AddFunc: func(o any) { add(nil, o) },
+		UpdateFunc: func(old, current any) {
+			if old.(metav1.Object).GetUID() != current.(metav1.Object).GetUID() {
+				add(old, nil)
+				old = nil
+			}
+			add(old, current)
+		},
 		DeleteFunc: func(o any) {
 			if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 				o = tombstone.Obj

@@ -85,7 +85,7 @@ func (c *autoscalerController) specChanged(old, current any) []string {
 	if !ok {
 		now = old.(*v2.HorizontalPodAutoscaler)
 		c.latest.Forget(now.UID)
-	} else if before, had := old.(*v2.HorizontalPodAutoscaler); had && before.UID == now.UID && equality.Semantic.DeepEqual(before.Spec, now.Spec) {
+	} else if before, had := old.(*v2.HorizontalPodAutoscaler); had && equality.Semantic.DeepEqual(before.Spec, now.Spec) {
 		return nil
 	}
 	return []string{reconcile.KeyOf(now)}

@@ -8,12 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 )
 
-// podAttachmentsChanged returns the node names when a pod that uses claims is created, scheduled, terminated or deleted. A relist
-// reports a recreated pod, which may be on another node, as an update.
+// podAttachmentsChanged returns the node names when a pod that uses claims is created, scheduled, terminated or deleted.
 func podAttachmentsChanged(old, current any) (nodes []string) {
 	before, had := old.(*v1.Pod)
 	now, has := current.(*v1.Pod)
-	if had && has && before.UID == now.UID && before.Spec.NodeName == now.Spec.NodeName && podEnded(before) == podEnded(now) {
+	if had && has && before.Spec.NodeName == now.Spec.NodeName && podEnded(before) == podEnded(now) {
 		return nil
 	}
 	for _, p := range []*v1.Pod{before, now} {

@@ -15,10 +15,10 @@ import (
 // package missingdata). A new host with its name could not tell an empty directory from lost data, as it can for the
 // built-in class. A volume that has never had a node stays bound, because its host may have yet to join.
 func (c *binder) nodeChanged(old, current any) (keys []string) {
-	gone, _ := old.(*v1.Node)
-	if now, exists := current.(*v1.Node); gone == nil || exists && now.UID == gone.UID {
+	if current != nil {
 		return nil
 	}
+	gone := old.(*v1.Node)
 
 	// Listers cannot fail.
 	volumes, _ := c.volumes.List(labels.Everything())

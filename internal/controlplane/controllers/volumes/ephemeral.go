@@ -48,7 +48,7 @@ func NewEphemeralController(client kubernetes.Interface, factory informer.Factor
 
 func podChanged(old, current any) []string {
 	p, ok := current.(*v1.Pod)
-	if !ok || old != nil && old.(*v1.Pod).UID == p.UID || !hasEphemeral(p) {
+	if !ok || old != nil || !hasEphemeral(p) {
 		return nil
 	}
 	return []string{reconcile.KeyOf(p)}

@@ -55,8 +55,6 @@ func podUseChanged(old, current any) []string {
 	before, had := old.(*v1.Pod)
 	now, has := current.(*v1.Pod)
 	switch {
-	case had && has && before.UID != now.UID:
-		return append(claimKeysOf(before), claimKeysOf(now)...)
 	case had && has && before.Spec.NodeName == now.Spec.NodeName && podEnded(before) == podEnded(now) && isShutDown(before) == isShutDown(now):
 		return nil
 	case has:
