@@ -29,7 +29,7 @@
 // The quota controller updates the status of ResourceQuotas. The admission plugin enforces the quotas and adds each
 // new object to status.used. This controller recalculates status.used when objects are created, changed or deleted.
 // It also recalculates after each change of status.used, because an admitted request can still fail, for example with
-// AlreadyExists.
+// AlreadyExists. Before it takes such a charge back, it checks with the API server that its caches miss no object.
 //
 // # Storage version migration
 //

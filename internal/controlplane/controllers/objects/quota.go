@@ -11,7 +11,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -23,6 +22,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/apierr"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/quota"
 )
@@ -37,8 +37,8 @@ const (
 // settling is how long an object charged by admission may take to reach the informer caches.
 const settling = time.Second
 
-// unknownToAdmission is how long admission may take to see a new quota or new limits. Until then, the controller counts
-// new objects immediately.
+// unknownToAdmission is how long admission may take to see a new quota or new limits. Until then, a new object
+// leads to a recalculation without the usual delay.
 const unknownToAdmission = 10 * time.Second
 
 // QuotaConfig holds the controller's dependencies.
@@ -95,6 +95,7 @@ func NewQuotaController(config QuotaConfig) (*reconcile.Loop, error) {
 		c.loop.WatchChanges(informer.Pods(config.Informers).Informer(), usageChanged(c, c.podUsage)),
 		c.loop.WatchChanges(informer.Services(config.Informers).Informer(), usageChanged(c, serviceUsage)),
 		c.loop.WatchChanges(informer.PersistentVolumeClaims(config.Informers).Informer(), usageChanged(c, claimUsage)),
+		c.loop.Watch(informer.DeviceClasses(config.Informers).Informer(), c.limitingDevices),
 	}
 	for _, r := range config.Watched {
 		informer := config.Shared(r)
@@ -152,9 +153,6 @@ func (c *quotaController) statusChanged(old, current any) []string {
 
 // unsettled returns how long to delay a recalculation so that objects admitted but not yet stored are counted.
 func (c *quotaController) unsettled(key string) time.Duration {
-	if _, asked := c.asked.LoadAndDelete(key); asked {
-		return 0
-	}
 	if last, risen := c.risen.Load(key); risen {
 		return last.(time.Time).Add(settling).Sub(c.Clock.Now())
 	}
@@ -185,6 +183,14 @@ func (c *quotaController) limiting(r schema.GroupResource) []*v1.ResourceQuota {
 	return slices.DeleteFunc(quotas, func(q *v1.ResourceQuota) bool { return !limits(q, r) })
 }
 
+// limitingDevices returns the keys of the quotas whose usage depends on DeviceClasses, which name extended resources.
+func (c *quotaController) limitingDevices(any) (keys []string) {
+	for _, q := range c.limiting(resourceapi.Resource("resourceclaims")) {
+		keys = append(keys, reconcile.KeyOf(q))
+	}
+	return keys
+}
+
 func (c *quotaController) enqueueAll(r schema.GroupResource) {
 	for _, q := range c.limiting(r) {
 		c.loop.AddAfter(reconcile.KeyOf(q), resyncUncounted)
@@ -197,7 +203,7 @@ func (c *quotaController) enqueue(r schema.GroupResource, old, current any) {
 	}
 }
 
-// createdOrDeleted returns the keys of the quotas to recalculate now: all of a deleted object's, and those of a new
+// createdOrDeleted returns the keys of the quotas to queue: all of a deleted object's, and those of a new
 // object whose limits are so recent that admission may not have charged them. A new object's other quotas are
 // recalculated after a delay, because a slow write loses its charge to a recalculation that precedes it.
 func (c *quotaController) createdOrDeleted(r schema.GroupResource, old, current any) []string {
@@ -238,17 +244,31 @@ func usageChanged[T metav1.Object](c *quotaController, usage func(*v1.ResourceQu
 }
 
 func (c *quotaController) reconcile(ctx context.Context, q *v1.ResourceQuota) error {
-	if wait := c.unsettled(reconcile.KeyOf(q)); wait > 0 {
-		c.loop.AddAfter(reconcile.KeyOf(q), wait)
+	key := reconcile.KeyOf(q)
+	_, asked := c.asked.LoadAndDelete(key)
+	if wait := c.unsettled(key); wait > 0 && !asked {
+		c.loop.AddAfter(key, wait)
 		return nil
 	}
 	used, complete, failed := c.usage(ctx, q)
+	// A charge is taken back only if its object is missing from the API server too.
+	if lower := lowered(q.Status.Used, used); len(lower) > 0 && !asked {
+		if behind, err := c.monitors.behind(ctx, q.Namespace, lower); behind || err != nil {
+			c.loop.AddAfter(key, settling)
+			return err
+		}
+		used, complete, failed = c.usage(ctx, q) // the caches may have caught up only now
+	}
 	after := quotaResync
 	if !complete {
 		after = resyncUncounted
 	}
-	c.loop.AddAfter(reconcile.KeyOf(q), after)
-	if err := errors.Join(failed, c.writeStatus(ctx, q, used)); err != nil || complete {
+	c.loop.AddAfter(key, after)
+	err := c.writeStatus(ctx, q, used)
+	if err != nil && asked {
+		c.asked.Store(key, true)
+	}
+	if err := errors.Join(failed, err); err != nil || complete {
 		return err
 	}
 	return reconcile.Waiting(fmt.Sprint(library.ResourceNames(q.Spec.Hard))) // count/NAME names a CRD
@@ -262,11 +282,5 @@ func (c *quotaController) writeStatus(ctx context.Context, q *v1.ResourceQuota, 
 	now := q.DeepCopy()
 	now.Status = status
 	_, err := c.Client.CoreV1().ResourceQuotas(q.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		c.asked.Store(reconcile.KeyOf(q), true)
-	}
-	return err
+	return apierr.IgnoreNotFound(err)
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/contain"
@@ -34,6 +35,7 @@ type quotaMonitors struct {
 }
 
 type monitor struct {
+	version schema.GroupVersionResource
 	objects cache.SharedIndexInformer
 	started time.Time
 	stop    context.CancelFunc
@@ -48,19 +50,44 @@ func newQuotaMonitors(
 // count returns the number of objects of a resource in a namespace. It is not known if the resource is not served or
 // cannot be listed. A watch that count starts lasts at most as long as ctx.
 func (m *quotaMonitors) count(ctx context.Context, namespace string, r schema.GroupResource) (n int, known bool) {
-	objects := m.syncedInformer(ctx, r)
-	if objects == nil {
+	w := m.synced(ctx, r)
+	if w == nil {
 		return 0, false
 	}
-	keys, err := objects.GetIndexer().IndexKeys(cache.NamespaceIndex, namespace)
+	keys, err := w.objects.GetIndexer().IndexKeys(cache.NamespaceIndex, namespace)
 	return len(keys), err == nil
 }
 
-func (m *quotaMonitors) syncedInformer(ctx context.Context, r schema.GroupResource) cache.SharedIndexInformer {
-	for _, watched := range m.Watched {
-		if watched.GroupResource() == r {
-			return m.Shared(watched)
+// behind reports whether a namespace has an object of one of the resources that is not cached yet.
+func (m *quotaMonitors) behind(ctx context.Context, namespace string, resources sets.Set[schema.GroupResource]) (bool, error) {
+	for r := range resources {
+		w := m.synced(ctx, r)
+		if w == nil {
+			continue
 		}
+		stored, err := m.Metadata.Resource(w.version).Namespace(namespace).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return false, err
+		}
+		for _, o := range stored.Items {
+			if _, cached, err := w.objects.GetStore().Get(&o); !cached {
+				return true, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// synced returns the watch of a resource, or nil if there is none or it has no initial list yet.
+func (m *quotaMonitors) synced(ctx context.Context, r schema.GroupResource) *monitor {
+	for _, watched := range m.Watched {
+		if watched.GroupResource() != r {
+			continue
+		}
+		if objects := m.Shared(watched); objects != nil {
+			return &monitor{version: watched, objects: objects}
+		}
+		return nil
 	}
 	w, err := m.ensure(ctx, r)
 	if err != nil && ctx.Err() == nil {
@@ -74,7 +101,7 @@ func (m *quotaMonitors) syncedInformer(ctx context.Context, r schema.GroupResour
 	if !w.objects.HasSynced() && !cache.WaitFor(wait, "", w.objects.HasSyncedChecker()) {
 		return nil
 	}
-	return w.objects
+	return w
 }
 
 // ensure returns the watch of a resource, or nil if quotas do not apply to the resource.
@@ -97,7 +124,7 @@ func (m *quotaMonitors) ensure(ctx context.Context, r schema.GroupResource) (*mo
 		stop()
 		return nil, err
 	}
-	m.watches[r] = &monitor{objects: objects, started: time.Now(), stop: stop}
+	m.watches[r] = &monitor{version: version, objects: objects, started: time.Now(), stop: stop}
 	m.running.Go(func() { objects.RunWithContext(ctx) })
 	return m.watches[r], nil
 }

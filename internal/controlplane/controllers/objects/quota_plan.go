@@ -7,6 +7,7 @@ import (
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/quota"
@@ -36,10 +37,30 @@ func isLower(before, now v1.ResourceList) bool {
 	return false
 }
 
+// lowered returns the resources that count against the entries whose quantity is lower now than before.
+func lowered(before, now v1.ResourceList) sets.Set[schema.GroupResource] {
+	resources := sets.New[schema.GroupResource]()
+	for name, is := range now {
+		if is.Cmp(before[name]) < 0 {
+			resources.Insert(countedBy(name)...)
+		}
+	}
+	return resources
+}
+
+// countedBy returns the resources whose objects count against a quota's entry.
+func countedBy(name v1.ResourceName) []schema.GroupResource {
+	resources := summedFrom(name)
+	if counted, is := quota.ObjectCount(name); is {
+		resources = append(resources, schema.GroupResource(counted))
+	}
+	return resources
+}
+
 // limits reports whether objects of a resource count against a quota.
 func limits(q *v1.ResourceQuota, r schema.GroupResource) bool {
 	for name := range q.Spec.Hard {
-		if counted, is := quota.ObjectCount(name); is && schema.GroupResource(counted) == r || slices.Contains(summedFrom(name), r) {
+		if slices.Contains(countedBy(name), r) {
 			return true
 		}
 	}

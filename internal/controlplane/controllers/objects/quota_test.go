@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	metadatafake "k8s.io/client-go/metadata/fake"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile/reconciletest"
@@ -67,6 +69,46 @@ func countUncharged(t *testing.T, quotaAge, within time.Duration) {
 	_, err = client.CoreV1().ResourceQuotas("ns").UpdateStatus(ctx, quota, metav1.UpdateOptions{})
 	check(t, err)
 	uses(settling, amounts("pods", "1", "configmaps", "1"))
+}
+
+// Otherwise a namespace could fill its quota once a second for as long as a cache lags.
+func TestAChargeIsKeptWhileItsObjectIsMissingFromTheCache(t *testing.T) {
+	for entry, kind := range map[string]string{"pods": "Pod", "requests.cpu": "Pod", "services.nodeports": "Service", "configmaps": "ConfigMap"} {
+		synctest.Test(t, func(t *testing.T) {
+			name := metav1.ObjectMeta{Namespace: "ns", Name: "x"}
+			scheme := metadatafake.NewTestScheme()
+			check(t, metav1.AddMetaToScheme(scheme))
+			stored := metadatafake.NewSimpleMetadataClient(scheme,
+				&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}, ObjectMeta: name})
+			resource := v1.SchemeGroupVersion.WithResource(strings.ToLower(kind) + "s")
+			client := fake.NewClientset(&v1.ResourceQuota{ObjectMeta: name, Spec: v1.ResourceQuotaSpec{Hard: amounts(entry, "1")}})
+			factory := informer.New(client)
+			loop, err := NewQuotaController(QuotaConfig{
+				Client: client, Metadata: stored, Informers: factory, Clock: clock.RealClock{},
+				Shared: factory.Informer, Watched: []schema.GroupVersionResource{resource},
+			})
+			check(t, err)
+			reconciletest.Run(t, factory, loop)
+			quotas := client.CoreV1().ResourceQuotas("ns")
+			uses := func(want string) *v1.ResourceQuota {
+				t.Helper()
+				synctest.Sleep(time.Minute)
+				q, err := quotas.Get(t.Context(), "x", metav1.GetOptions{})
+				if check(t, err); !equality.Semantic.DeepEqual(q.Status.Used, amounts(entry, want)) {
+					t.Fatalf("used %v, want %s of %s", q.Status.Used, want, entry)
+				}
+				return q
+			}
+
+			charged := uses("0")
+			charged.Status.Used = amounts(entry, "1")
+			_, err = quotas.UpdateStatus(t.Context(), charged, metav1.UpdateOptions{})
+			check(t, err)
+			uses("1")
+			check(t, stored.Resource(resource).Namespace("ns").Delete(t.Context(), "x", metav1.DeleteOptions{}))
+			uses("0")
+		})
+	}
 }
 
 func check(t *testing.T, err error) {
