@@ -51,6 +51,7 @@ func start(t *testing.T) *cluster {
 	factory, startInformers := s.Informers(t)
 	loops, err := controllers.All(ctx, controllers.Deps{
 		API: s.ComponentConfig, Informers: factory, Clock: clock.RealClock{}, CA: accounts.StaticCA(s.CA), Storage: s,
+		NodeGracePeriod: time.Hour, // the tests send no heartbeats
 	})
 	if err != nil {
 		cancel()
@@ -75,7 +76,11 @@ func start(t *testing.T) *cluster {
 		}
 	})
 	c := &cluster{s, t, factory}
-	c.must(s.Client.CoreV1().Nodes().Create(t.Context(), &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}, metav1.CreateOptions{}))
+	c.must(s.Client.CoreV1().Nodes().Create(t.Context(), &v1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: "n"},
+		// Without a status, the node would be unreachable after a minute, whatever the grace period.
+		Status: v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}},
+	}, metav1.CreateOptions{}))
 	c.eventually("the default service account", func() bool {
 		_, err := s.Client.CoreV1().ServiceAccounts(ns).Get(t.Context(), "default", metav1.GetOptions{})
 		return err == nil

@@ -285,7 +285,8 @@ func TestAJoinCorrectsOnlyTheURLOfASingleMember(t *testing.T) {
 }
 
 func TestTwoMembersThatSwapAddressesAreFound(t *testing.T) {
-	t.Parallel()
+	// Not parallel: a leader that no peer can reach sends each message as a request of its own. If the other clusters of this
+	// process delay those, its queue stays full, and drops the message that hands over the leadership.
 	stores, configs := startCluster(t, 3)
 	urls := []string{urlOf(configs[0]), urlOf(configs[2]), urlOf(configs[1])}
 	must(t, errors.Join(stores[1].Close(), stores[2].Close()))
