@@ -30,6 +30,7 @@
 // new object to status.used. This controller recalculates status.used when objects are created, changed or deleted.
 // It also recalculates after each change of status.used, because an admitted request can still fail, for example with
 // AlreadyExists. Before it takes such a charge back, it checks with the API server that its caches miss no object.
+// After a deletion it trusts them, as upstream does, so that the quota is free without delay.
 //
 // # Storage version migration
 //

@@ -90,8 +90,8 @@ func NewQuotaController(config QuotaConfig) (*reconcile.Loop, error) {
 	c.monitors = newQuotaMonitors(config, c.enqueue, c.enqueueAll)
 	c.loop.RunAlongside(c.monitors.stopWith)
 	failed := []error{
-		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.atOnce(c.limitsChanged)),
 		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.statusChanged),
+		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.atOnce(c.limitsChanged)),
 		c.loop.WatchChanges(informer.Pods(config.Informers).Informer(), usageChanged(c, c.podUsage)),
 		c.loop.WatchChanges(informer.Services(config.Informers).Informer(), usageChanged(c, serviceUsage)),
 		c.loop.WatchChanges(informer.PersistentVolumeClaims(config.Informers).Informer(), usageChanged(c, claimUsage)),
@@ -251,13 +251,8 @@ func (c *quotaController) reconcile(ctx context.Context, q *v1.ResourceQuota) er
 		return nil
 	}
 	used, complete, failed := c.usage(ctx, q)
-	// A charge is taken back only if its object is missing from the API server too.
-	if lower := lowered(q.Status.Used, used); len(lower) > 0 && !asked {
-		if behind, err := c.monitors.behind(ctx, q.Namespace, lower); behind || err != nil {
-			c.loop.AddAfter(key, settling)
-			return err
-		}
-		used, complete, failed = c.usage(ctx, q) // the caches may have caught up only now
+	if !asked && isLower(q.Status.Used, used) {
+		used, complete, failed = c.confirmedUsage(ctx, q, used)
 	}
 	after := quotaResync
 	if !complete {

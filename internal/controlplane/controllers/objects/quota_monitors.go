@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/contain"
@@ -58,24 +57,22 @@ func (m *quotaMonitors) count(ctx context.Context, namespace string, r schema.Gr
 	return len(keys), err == nil
 }
 
-// behind reports whether a namespace has an object of one of the resources that is not cached yet.
-func (m *quotaMonitors) behind(ctx context.Context, namespace string, resources sets.Set[schema.GroupResource]) (bool, error) {
-	for r := range resources {
-		w := m.synced(ctx, r)
-		if w == nil {
-			continue
-		}
-		stored, err := m.Metadata.Resource(w.version).Namespace(namespace).List(ctx, metav1.ListOptions{})
-		if err != nil {
+// isCurrent reports whether the cache has every object of a resource that the API server has in a namespace.
+func (m *quotaMonitors) isCurrent(ctx context.Context, namespace string, r schema.GroupResource) (bool, error) {
+	w := m.synced(ctx, r)
+	if w == nil {
+		return true, nil // usage keeps the entries that it cannot count
+	}
+	stored, err := m.Metadata.Resource(w.version).Namespace(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return false, err
+	}
+	for _, o := range stored.Items {
+		if cached, exists, err := w.objects.GetStore().Get(&o); !exists || cached.(metav1.Object).GetUID() != o.UID {
 			return false, err
 		}
-		for _, o := range stored.Items {
-			if _, cached, err := w.objects.GetStore().Get(&o); !cached {
-				return true, err
-			}
-		}
 	}
-	return false, nil
+	return true, nil
 }
 
 // synced returns the watch of a resource, or nil if there is none or it has no initial list yet.
@@ -129,7 +126,7 @@ func (m *quotaMonitors) ensure(ctx context.Context, r schema.GroupResource) (*mo
 	return m.watches[r], nil
 }
 
-// newInformer returns an informer that stores only names. It calls gone if the version is no longer served.
+// newInformer returns an informer that stores only names and UIDs. It calls gone if the version is no longer served.
 func (m *quotaMonitors) newInformer(r schema.GroupVersionResource, gone func()) (cache.SharedIndexInformer, error) {
 	client := m.Metadata.Resource(r)
 	objects := cache.NewSharedIndexInformer(cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
@@ -157,7 +154,9 @@ func (m *quotaMonitors) newInformer(r schema.GroupVersionResource, gone func()) 
 
 func onlyName(o any) (any, error) {
 	if p, ok := o.(*metav1.PartialObjectMetadata); ok {
-		return &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, ResourceVersion: p.ResourceVersion}}, nil
+		return &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
+			Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion,
+		}}, nil
 	}
 	return o, nil
 }

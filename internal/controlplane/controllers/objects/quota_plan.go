@@ -7,7 +7,6 @@ import (
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/quota"
@@ -37,15 +36,14 @@ func isLower(before, now v1.ResourceList) bool {
 	return false
 }
 
-// lowered returns the resources that count against the entries whose quantity is lower now than before.
-func lowered(before, now v1.ResourceList) sets.Set[schema.GroupResource] {
-	resources := sets.New[schema.GroupResource]()
+// lowered returns the entries of now whose quantity is lower than before.
+func lowered(before, now v1.ResourceList) (names []v1.ResourceName) {
 	for name, is := range now {
 		if is.Cmp(before[name]) < 0 {
-			resources.Insert(countedBy(name)...)
+			names = append(names, name)
 		}
 	}
-	return resources
+	return names
 }
 
 // countedBy returns the resources whose objects count against a quota's entry.

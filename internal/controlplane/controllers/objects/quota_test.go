@@ -73,7 +73,8 @@ func countUncharged(t *testing.T, quotaAge, within time.Duration) {
 
 // Otherwise a namespace could fill its quota once a second for as long as a cache lags.
 func TestAChargeIsKeptWhileItsObjectIsMissingFromTheCache(t *testing.T) {
-	for entry, kind := range map[string]string{"pods": "Pod", "requests.cpu": "Pod", "services.nodeports": "Service", "configmaps": "ConfigMap"} {
+	kinds := map[string]string{"pods": "Pod", "requests.cpu": "Pod", "services.nodeports": "Service", "configmaps": "ConfigMap"}
+	for entry, kind := range kinds {
 		synctest.Test(t, func(t *testing.T) {
 			name := metav1.ObjectMeta{Namespace: "ns", Name: "x"}
 			scheme := metadatafake.NewTestScheme()
@@ -81,11 +82,17 @@ func TestAChargeIsKeptWhileItsObjectIsMissingFromTheCache(t *testing.T) {
 			stored := metadatafake.NewSimpleMetadataClient(scheme,
 				&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}, ObjectMeta: name})
 			resource := v1.SchemeGroupVersion.WithResource(strings.ToLower(kind) + "s")
-			client := fake.NewClientset(&v1.ResourceQuota{ObjectMeta: name, Spec: v1.ResourceQuotaSpec{Hard: amounts(entry, "1")}})
+			client := fake.NewClientset(
+				&v1.ResourceQuota{ObjectMeta: name, Spec: v1.ResourceQuotaSpec{Hard: amounts(entry, "1", "requests.storage", "1")}},
+				// The cache still has an earlier pod of that name.
+				&v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "x", UID: "old"}, Status: v1.PodStatus{Phase: v1.PodSucceeded}},
+			)
 			factory := informer.New(client)
 			loop, err := NewQuotaController(QuotaConfig{
 				Client: client, Metadata: stored, Informers: factory, Clock: clock.RealClock{},
-				Shared: factory.Informer, Watched: []schema.GroupVersionResource{resource},
+				Shared: factory.Informer, Watched: []schema.GroupVersionResource{
+					resource, v1.SchemeGroupVersion.WithResource("persistentvolumeclaims"),
+				},
 			})
 			check(t, err)
 			reconciletest.Run(t, factory, loop)
@@ -94,14 +101,14 @@ func TestAChargeIsKeptWhileItsObjectIsMissingFromTheCache(t *testing.T) {
 				t.Helper()
 				synctest.Sleep(time.Minute)
 				q, err := quotas.Get(t.Context(), "x", metav1.GetOptions{})
-				if check(t, err); !equality.Semantic.DeepEqual(q.Status.Used, amounts(entry, want)) {
+				if check(t, err); !equality.Semantic.DeepEqual(q.Status.Used, amounts(entry, want, "requests.storage", "0")) {
 					t.Fatalf("used %v, want %s of %s", q.Status.Used, want, entry)
 				}
 				return q
 			}
 
 			charged := uses("0")
-			charged.Status.Used = amounts(entry, "1")
+			charged.Status.Used = amounts(entry, "1", "requests.storage", "1") // the claim was rejected
 			_, err = quotas.UpdateStatus(t.Context(), charged, metav1.UpdateOptions{})
 			check(t, err)
 			uses("1")

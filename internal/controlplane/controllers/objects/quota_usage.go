@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -35,6 +36,35 @@ func (c *quotaController) usage(ctx context.Context, q *v1.ResourceQuota) (used 
 				used[name] = *resource.NewQuantity(int64(n), resource.DecimalSI)
 			}
 			complete = complete && known
+		}
+	}
+	return used, complete, err
+}
+
+// confirmedUsage is like usage, but an entry keeps its charges unless the caches have all of its objects. estimate is an
+// earlier result of usage: only its lowered entries need the requests to the API server.
+func (c *quotaController) confirmedUsage(
+	ctx context.Context, q *v1.ResourceQuota, estimate v1.ResourceList,
+) (used v1.ResourceList, complete bool, err error) {
+	var failed []error
+	current := map[schema.GroupResource]bool{}
+	for _, name := range lowered(q.Status.Used, estimate) {
+		for _, r := range countedBy(name) {
+			if _, checked := current[r]; !checked {
+				current[r], err = c.monitors.isCurrent(ctx, q.Namespace, r)
+				failed = append(failed, err)
+			}
+		}
+	}
+
+	used, complete, err = c.usage(ctx, q) // the caches may have caught up only now
+	err = errors.Join(append(failed, err)...)
+	for _, name := range lowered(q.Status.Used, used) {
+		if slices.ContainsFunc(countedBy(name), func(r schema.GroupResource) bool { return !current[r] }) {
+			used[name] = q.Status.Used[name]
+			if err == nil { // an error is retried with backoff
+				c.loop.AddAfter(reconcile.KeyOf(q), settling)
+			}
 		}
 	}
 	return used, complete, err
