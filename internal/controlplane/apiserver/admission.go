@@ -97,7 +97,8 @@ func (s *Server) quotaPlugin(c *admit.Settings) (admission.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	initializer.New(s.client, nil, s.informers, nil, nil, nil, s.stopped, nil).Initialize(plugin)
+	client := admit.QuotaClient(s.client, informer.ResourceQuotas(s.Informers()).Lister())
+	initializer.New(client, nil, s.informers, nil, nil, nil, s.stopped, nil).Initialize(plugin)
 	plugin.SetQuotaConfiguration(counts)
 	return plugin, plugin.ValidateInitialization()
 }
