@@ -78,7 +78,7 @@ func (p *probed) get(more string) string {
 }
 
 func TestProbeTypes(t *testing.T) {
-	t.Parallel()
+	// Not parallel: it times the probes to 100 ms, and the other tests keep the same node busy.
 	s := begin(t)
 	hangs, flaps, gate, secret, regular := newProbed(t, 0), newProbed(t, 200), newProbed(t, 500), newProbed(t, 399), newProbed(t, 200)
 	flaps.flaps.Store(true)
