@@ -17,9 +17,9 @@ import (
 // quotaCacheLag bounds the wait before each of the plugin's three retries, which together have 10 seconds.
 const quotaCacheLag = 3 * time.Second
 
-// QuotaClient returns the client for the quota plugin. The plugin retries a charge that conflicts with the quota from its
-// cache, without a pause, and then fails the user's request. This client reports a conflict only once that cache has a
-// newer version.
+// QuotaClient returns the client for the quota plugin. After a conflict, the plugin rereads the quota from its informer
+// cache and retries immediately; if the cache is stale, every retry conflicts and the user's request fails. This client
+// delays a conflict until the cache has a newer resource version, for at most quotaCacheLag.
 func QuotaClient(client kubernetes.Interface, cached listers.ResourceQuotaLister) kubernetes.Interface {
 	return quotaClientset{client, quotaGroup{client.CoreV1(), cached}}
 }

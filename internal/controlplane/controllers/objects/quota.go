@@ -90,6 +90,7 @@ func NewQuotaController(config QuotaConfig) (*reconcile.Loop, error) {
 	c.monitors = newQuotaMonitors(config, c.enqueue, c.enqueueAll)
 	c.loop.RunAlongside(c.monitors.stopWith)
 	failed := []error{
+		// In this order: for a recreated quota, the first handler clears the state that the second then sets.
 		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.statusChanged),
 		c.loop.WatchChanges(informer.ResourceQuotas(config.Informers).Informer(), c.atOnce(c.limitsChanged)),
 		c.loop.WatchChanges(informer.Pods(config.Informers).Informer(), usageChanged(c, c.podUsage)),
@@ -132,7 +133,8 @@ func (c *quotaController) limitsChanged(old, current any) []string {
 }
 
 // statusChanged requeues a quota whose status.used has changed. After an increase, the delay lets the admitted object
-// reach the informer caches first. After a decrease, a recalculation may have compared its result with the older status.
+// reach the informer caches first. A decrease is requeued too, because a recalculation may have skipped its write after
+// comparing with the stale cached status.
 func (c *quotaController) statusChanged(old, current any) []string {
 	q, exists := current.(*v1.ResourceQuota)
 	before, existed := old.(*v1.ResourceQuota)
@@ -203,9 +205,9 @@ func (c *quotaController) enqueue(r schema.GroupResource, old, current any) {
 	}
 }
 
-// createdOrDeleted returns the keys of the quotas to queue: all of a deleted object's, and those of a new
-// object whose limits are so recent that admission may not have charged them. A new object's other quotas are
-// recalculated after a delay, because a slow write loses its charge to a recalculation that precedes it.
+// createdOrDeleted returns the keys of the quotas to queue without delay. For a deletion, these are all of the object's
+// quotas. For a creation, they are those whose limits are so recent that admission may not have charged the object.
+// It queues the others with a delay, because a recalculation may have removed the charge before the object was stored.
 func (c *quotaController) createdOrDeleted(r schema.GroupResource, old, current any) []string {
 	affected := func(q *v1.ResourceQuota) bool { return limits(q, r) }
 	switch {

@@ -36,7 +36,7 @@ func isLower(before, now v1.ResourceList) bool {
 	return false
 }
 
-// lowered returns the entries of now whose quantity is lower than before.
+// lowered returns the entries of now whose quantity is lower than before. Unlike isLower, it ignores removed entries.
 func lowered(before, now v1.ResourceList) (names []v1.ResourceName) {
 	for name, is := range now {
 		if is.Cmp(before[name]) < 0 {
