@@ -23,7 +23,7 @@ import (
 // Recycler pods have upstream's name and image.
 const (
 	recyclerPrefix = "recycler-for-"
-	recyclerImage  = "registry.k8s.io/build-image/debian-base:bookworm-v1.0.6"
+	recyclerImage  = "registry.k8s.io/build-image/debian-base:trixie-v1.0.1"
 )
 
 // recycle advances the scrubbing of a released volume, and makes the volume available once it is empty.
