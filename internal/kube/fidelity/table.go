@@ -45,7 +45,6 @@ const (
 	StatefulSetRecovery Difference = "StatefulSetRecovery"
 	StopSignal          Difference = "StopSignal"
 	TokenBeforeAccount  Difference = "TokenBeforeAccount"
-	UnfinishedPostStart Difference = "UnfinishedPostStart"
 	VolumeUpdate        Difference = "VolumeUpdate"
 )
 
@@ -145,11 +144,6 @@ var table = map[Difference]struct{ proa, upstream, remedy string }{
 		"keeps a token Secret that precedes its service account",
 		"deletes the Secret",
 		"create the service account first",
-	},
-	UnfinishedPostStart: {
-		"stops a pod whose `postStart` hook outlasts the grace period",
-		"keeps the pod running until the hook returns",
-		"give the hook a timeout",
 	},
 	VolumeUpdate: {
 		"updates a mounted ConfigMap or Secret immediately",

@@ -86,8 +86,7 @@ type Stop struct {
 	OverLimit       bool      `json:"overLimit,omitempty"` // the pod was evicted for exceeding its own limits
 	Reason, Message string    `json:",omitempty"`
 	Since           time.Time `json:"since"`
-	Deadline        time.Time `json:"deadline"` // never extended, except after waiting for a postStart hook
-	AwaitsPostStart bool      `json:"awaitsPostStart,omitempty"`
+	Deadline        time.Time `json:"deadline"`              // never extended
 	Interrupted     bool      `json:"interrupted,omitempty"` // the pod has ended because of Suspend
 }
 

@@ -29,12 +29,11 @@ func TestProperties(t *testing.T) {
 // harness is a world whose every decision is checked.
 type harness struct {
 	*world
-	t                *rapid.T
-	done             map[string]bool // containers that have exited at least once
-	end              *TerminalStatus
-	stopBy           time.Time
-	stopped          bool
-	awaitedPostStart bool
+	t       *rapid.T
+	done    map[string]bool // containers that have exited at least once
+	end     *TerminalStatus
+	stopBy  time.Time
+	stopped bool
 	// killedBefore has the containers whose kill began before the current decision.
 	killedBefore map[string]bool
 }
@@ -289,11 +288,10 @@ func (h *harness) checkSticky(m Memory) {
 		h.fatalf("Stop was taken back")
 	}
 	if m.Stop != nil {
-		graceBegins := h.awaitedPostStart && !m.Stop.AwaitsPostStart
-		if h.stopped && m.Stop.Deadline.After(h.stopBy) && !graceBegins {
+		if h.stopped && m.Stop.Deadline.After(h.stopBy) {
 			h.fatalf("the deadline moved away, from %s to %s", h.stopBy, m.Stop.Deadline)
 		}
-		h.stopped, h.stopBy, h.awaitedPostStart = true, m.Stop.Deadline, m.Stop.AwaitsPostStart
+		h.stopped, h.stopBy = true, m.Stop.Deadline
 	}
 }
 

@@ -4,18 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/proa-project/proa/internal/kube/fidelity"
-	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
-// stopContainers stops all containers of the pod under one shared deadline, and cancels pending setup and start actions.
+// stopContainers stops all containers of the pod under one shared deadline, and cancels what is still setting up or starting them,
+// including postStart hooks.
 func (d *decision) stopContainers() {
 	s := d.mem.Stop
 	d.cancel(PullImage, MountVolumes, PrepareClaims, CreateSandbox, StartContainer, ResizePod)
-	if d.awaitPostStart() {
-		return
-	}
 	d.cancelPostStart()
 	why := fmt.Sprintf("the pod is stopping: %s", s.Kind)
 	d.killInOrder(d.containers, func(v *containerState) killRequest { return killPermanently(v, why, s.Deadline) })
@@ -60,38 +55,6 @@ func killPermanently(v *containerState, why string, deadline time.Time) killRequ
 }
 
 func stoppingMessage(v *containerState) string { return "Stopping container " + v.spec.Name }
-
-// awaitPostStart reports whether pod termination must wait for a running postStart hook. As in the kubelet, no
-// container is stopped until the hook returns, and only then does the grace period begin. Unlike in the kubelet, the
-// wait is limited to one grace period, and is skipped for evictions.
-func (d *decision) awaitPostStart() bool {
-	s := d.mem.Stop
-	starting := slices.IndexFunc(d.containers, func(v *containerState) bool {
-		return v.running() && v.hookPending() && postStart(v.spec) != nil
-	})
-	if starting >= 0 && s.Kind != StopEvicted && d.beingKilled() == nil && d.in.Now.Before(s.Deadline) {
-		v := d.containers[starting]
-		s.AwaitsPostStart = true
-		d.waitFor(v.spec.Name, "its postStart hook", s.Deadline)
-		d.cause(podwait.Cause{Reason: podwait.PostStartHook})
-		if !d.inProgress(StartContainer, v.spec.Name) {
-			d.requestPostStart(v)
-		}
-		return true
-	}
-	if s.AwaitsPostStart {
-		if starting >= 0 && !d.in.Now.Before(s.Deadline) {
-			name := d.containers[starting].spec.Name
-			d.event(true, name, fidelity.Reason, "%s", fidelity.UnfinishedPostStart.Message("container "+name))
-		}
-		grace := d.gracePeriod()
-		if d.in.Desired.Stop != "" {
-			grace = d.in.Desired.Grace
-		}
-		s.AwaitsPostStart, s.Deadline = false, d.stopDeadline(grace)
-	}
-	return false
-}
 
 func (d *decision) cancelPostStart() {
 	for id, a := range d.in.InFlight {

@@ -12,7 +12,7 @@ import (
 // has started, which includes its postStart hook, or failed to start. As in the kubelet, this delays the increase of
 // restartCount, which clients interpret as a completed restart.
 func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
-	if stop := in.Memory.Stop; stop != nil && !stop.AwaitsPostStart {
+	if in.Memory.Stop != nil {
 		return
 	}
 	for i, s := range statuses {

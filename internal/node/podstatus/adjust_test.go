@@ -38,12 +38,10 @@ func TestARestartIsReportedAfterItsPostStartHook(t *testing.T) {
 		if diff := cmp.Diff(in.Previous.ContainerStatuses, Generate(in).ContainerStatuses); diff != "" {
 			t.Errorf("after %+v, the status changed during the hook:\n%s", waiting, diff)
 		}
-		for awaits, want := range map[bool]int32{true: 0, false: 1} {
-			deleted := in
-			deleted.Memory.Stop = &podlife.Stop{AwaitsPostStart: awaits}
-			if got := Generate(deleted).ContainerStatuses[0]; got.RestartCount != want {
-				t.Errorf("after %+v, in a deleted pod that awaits the hook (%v): %+v", waiting, awaits, got)
-			}
+		deleted := in
+		deleted.Memory.Stop = &podlife.Stop{}
+		if got := Generate(deleted).ContainerStatuses[0]; got.RestartCount != 1 {
+			t.Errorf("after %+v, in a deleted pod: %+v", waiting, got)
 		}
 		hook.Done = true
 		if got := Generate(in).ContainerStatuses[0]; got.RestartCount != 1 || got.State.Running == nil {

@@ -220,7 +220,7 @@ func defaultWaiting(in Input) *v1.ContainerStateWaiting {
 func terminated(in Input, i *podlife.Instance) *v1.ContainerStateTerminated {
 	return &v1.ContainerStateTerminated{
 		ExitCode: i.ExitCode, Reason: i.Reason, Message: truncateMessage(in.Pod, i.Message),
-		StartedAt: apiTime(startTime(i)), FinishedAt: apiTime(i.FinishedAt),
+		StartedAt: apiTime(i.StartedAt), FinishedAt: apiTime(i.FinishedAt),
 		ContainerID: containerID(in, i),
 	}
 }
@@ -282,15 +282,6 @@ func mounts(c *v1.Container, recursive bool) []v1.VolumeMountStatus {
 		out = append(out, s)
 	}
 	return out
-}
-
-// startTime returns the start time of an exited container. If the container never ran, the result is the Unix epoch,
-// because that is how the kubelet converts the CRI's zero timestamp.
-func startTime(i *podlife.Instance) time.Time {
-	if i.StartedAt.IsZero() {
-		return time.Unix(0, 0)
-	}
-	return i.StartedAt
 }
 
 // apiTime rounds a time to seconds, as the API does, so that a status equals the one that comes

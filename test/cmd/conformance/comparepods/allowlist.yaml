@@ -168,7 +168,7 @@
 - reason: An evicted pod keeps its logs until it is deleted or the disk is under pressure.
   pod: ^evicted-loses-containers$
   key: '^main: log$'
-  upstream: '^"unable to retrieve container logs .*'
+  upstream: '^error: unable to retrieve container logs .*'
   proa: '^"hello\\n"$'
 
 # Rare settings

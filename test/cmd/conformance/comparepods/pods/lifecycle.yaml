@@ -217,8 +217,11 @@
   steps: [{wait: "init:idle init=running"}, {delete: -1}]
 - name: delete-in-post-start
   spec: {containers: [{name: first, command: *idle}, {command: *idle, lifecycle: {postStart: {exec: {command: [probe, mark idle, await go]}}, preStop: {exec: {command: [probe]}}}}]}
-  steps: [{wait: "main:idle main.postStart:idle"}, {delete: 60}, {sleep: 5}, {release: go}]
-  order: [["main.postStart:exit", "main.preStop:start", "main:SIGTERM"], ["main.postStart:exit", "first:SIGTERM"]]
+  steps: [{wait: "main:idle main.postStart:idle"}, {delete: 60}]
+  order: [["main.preStop:start", "main:SIGTERM"]]
+- name: stop-signal
+  spec: {os: {name: linux}, containers: [{command: *idle, lifecycle: {stopSignal: SIGUSR2}}]}
+  order: [["main:SIGUSR2", "main:exit"]]
 - name: delete-in-back-off
   spec: {containers: [{command: [probe, exit 1]}]}
   steps: [{wait: main.restarts=1 event=BackOff}, {delete: -1}]

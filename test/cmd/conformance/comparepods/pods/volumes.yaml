@@ -195,7 +195,6 @@
     - {name: p, projected: {defaultUser: 5, sources: [{serviceAccountToken: {path: token, user: 6}}, {clusterTrustBundle: {name: none, optional: true, path: b, user: 6}}]}}
     containers:
     - command: [probe, serve, report mounts files, idle]
-      lifecycle: {stopSignal: SIGUSR2}
       volumeMounts: [{name: e, mountPath: /v/e, bindMountOptions: [noexec]}, {name: c, mountPath: /v/c}, {name: s, mountPath: /v/s}, {name: d, mountPath: /v/d}, {name: p, mountPath: /v/p}]
       startupProbe: {exec: {command: [probe, await main:serving]}}
       readinessProbe: {httpGet: {port: 8080, protocol: HTTP2}}
