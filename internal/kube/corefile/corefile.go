@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/proa-project/proa/internal/sys/pattern"
@@ -90,29 +89,21 @@ func (p *parser) block(d *directive) (b *Block, err error) {
 		return p.plugin(b, d)
 	})
 	if err == nil {
-		b.Zones, err = p.claimZones(d, keys)
+		err = p.claimZones(b.Zones)
 	}
 	b.Unused = d.allUnused()
 	return b, err
 }
 
-// claimZones returns the zones whose queries reach a server block. CoreDNS looks for the block by a query's name in lower
-// case, but leaves the block's own keys as they are.
-func (p *parser) claimZones(d *directive, keys []string) (Zones, error) {
-	zones, err := parseZones(slices.DeleteFunc(keys, func(key string) bool {
-		if key == strings.ToLower(key) || strings.Contains(key, "/") {
-			return false
-		}
-		d.unused = fmt.Sprintf("the zone %.64q, which must be in lower case", key)
-		return true
-	}), nil)
+// claimZones rejects the zones of a server block if an earlier block has one of them.
+func (p *parser) claimZones(zones Zones) error {
 	for _, zone := range zones {
 		if p.served[zone] {
-			return nil, fmt.Errorf("the zone %q already has a server block", zone)
+			return fmt.Errorf("the zone %q already has a server block", zone)
 		}
 		p.served[zone] = true
 	}
-	return zones, err
+	return nil
 }
 
 func (p *parser) plugin(b *Block, d *directive) error {

@@ -38,6 +38,8 @@ func TestErrorsNameTheLineAndTheKey(t *testing.T) {
 		{in("reload often"), `"often"`},
 		{in("forward . tls://192.0.2.1 { tls /etc/coredns/missing }"), `"tls": "/etc/coredns/missing"`},
 		{in("forward . tls://192.0.2.1%a { tls_servername b }"), "cannot be combined"},
+		{in("hosts { fallthrough_unsupported }"), "requires fallthrough"},
+		{"corp {\n}\nCorp {\n}", `"corp." already has a server block`},
 		{in("cache -1"), `"cache": "-1"`},
 		{in("cache {\nserve_stale\n}"), `"serve_stale"`},
 		{in("loadbalance weighted w"), `"weighted w"`},
@@ -81,7 +83,7 @@ func TestKeysWithoutEffectAreNamed(t *testing.T) {
 		in("forward . 192.0.2.1 { expire 1s\nmax_fails 1\nhealth_check 1s }"): "expire (line 4); health_check (line 6)",
 		in("cache { prefetch 1\ndenial 9 }"):                                  "prefetch (line 4); the capacity of denial (line 5)",
 		in("hosts /etc/coredns/typo"):                                         `the missing or empty file "/etc/coredns/typo" (line 4)`,
-		in("}\nCorp FD00::/8 {"):                                              `the zone "Corp", which must be in lower case (line 5)`,
+		in("}\nCorp FD00::/8 {"):                                              "",
 	} {
 		blocks, err := Parse(map[string]string{Key: text})
 		if err != nil {

@@ -16,10 +16,12 @@ import (
 type Hosts struct {
 	Zones       Zones
 	Fallthrough Zones // where an unknown name goes to the next plugin
-	TTL         uint32
-	NoReverse   bool
-	Addrs       map[string][]netip.Addr // by canonical name
-	Names       map[netip.Addr][]string
+	// PassOtherTypes extends Fallthrough to the queries for a known name that do not ask for an address.
+	PassOtherTypes bool
+	TTL            uint32
+	NoReverse      bool
+	Addrs          map[string][]netip.Addr // by canonical name
+	Names          map[netip.Addr][]string
 }
 
 // Lookup returns the addresses of a canonical name. A wildcard stands for one label, and applies to each IP family of
@@ -59,7 +61,13 @@ func (b *Block) parseHosts(d *directive, p *parser) (err error) {
 			}
 		}
 	}
-	return d.each(h.parseOption)
+	if err := d.each(h.parseOption); err != nil {
+		return err
+	}
+	if h.PassOtherTypes && len(h.Fallthrough) == 0 {
+		return errors.New("fallthrough_unsupported requires fallthrough")
+	}
+	return nil
 }
 
 // hostsFile returns a file as a CoreDNS pod would see it. The host's files are never read. Many Corefiles name a file
@@ -82,6 +90,8 @@ func (h *Hosts) parseOption(o *directive) (err error) {
 	switch o.name {
 	case "fallthrough":
 		h.Fallthrough, err = parseZones(o.args, root)
+	case "fallthrough_unsupported":
+		h.PassOtherTypes, err = true, o.wantArgs(0, 0)
 	case "no_reverse":
 		h.NoReverse, err = true, o.wantArgs(0, 0)
 	case "ttl":

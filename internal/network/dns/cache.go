@@ -86,7 +86,6 @@ func (c *answerCache) get(k cacheKey, now time.Time, keepTTL bool) (*dns.Msg, bo
 		return nil, false
 	}
 	m := e.answer.Copy()
-	m.Authoritative = true // as in CoreDNS: some old stub resolvers discard responses without the AA flag
 	if keepTTL {
 		return m, true
 	}

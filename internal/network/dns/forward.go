@@ -125,13 +125,10 @@ func (f *forwarder) exchange(ctx context.Context, q query) (*dns.Msg, error) {
 			break
 		}
 	}
-	switch {
-	case rejected == nil:
+	if rejected == nil {
 		return nil, errors.Join(failures...)
-	case f.Policy == nodeOrder:
-		return rejected, nil
 	}
-	return nil, fmt.Errorf("no upstream server is left after %s", dns.RcodeToString[rejected.Rcode])
+	return rejected, nil
 }
 
 // routesFor returns a route to each server, ordered by the policy, with the unhealthy ones last.

@@ -28,7 +28,7 @@ func withHosts(h *corefile.Hosts, next handler) handler {
 			if len(m.Answer) == 0 {
 				return next(ctx, q)
 			}
-		case !h.Zones.Contain(name), (len(addrs) == 0 || !isAddress) && h.Fallthrough.Contain(name):
+		case !h.Zones.Contain(name), (len(addrs) == 0 || !isAddress && h.PassOtherTypes) && h.Fallthrough.Contain(name):
 			return next(ctx, q)
 		case len(addrs) == 0:
 			return nil, errUnknownHost
