@@ -209,7 +209,7 @@ func TestCommandsThatCannotRun(t *testing.T) {
 	}
 	s.wantOutput("directory-made", "c", "/made/for/it")
 	p := s.pod("absent")
-	if p.Status.Phase != v1.PodFailed || p.Status.ContainerStatuses[0].State.Terminated.StartedAt.Unix() != 0 {
+	if p.Status.Phase != v1.PodFailed || !p.Status.ContainerStatuses[0].State.Terminated.StartedAt.IsZero() {
 		t.Errorf("absent: %v", p.Status)
 	}
 }
