@@ -9,8 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
-
-	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 // addSlice publishes a ResourceSlice with the given spec, and a class for its devices.
@@ -68,10 +66,6 @@ func TestTheExtraResourcesOfAFailedBindingAreCleared(t *testing.T) {
 		c.addPod(name, cpu)
 		_, err := c.Client.CoreV1().Pods(ns).Patch(t.Context(), name, types.MergePatchType, left, metav1.PatchOptions{}, "status")
 		c.must(err)
-		c.eventually("the cache has the extra resources", func() bool {
-			cached, err := informer.Pods(c.Server.Server.Informers()).Lister().Pods(ns).Get(name)
-			return err == nil && len(cached.Status.ExtraNodeAllocatableResources) == 1
-		})
 	}
 
 	c.runScheduler()
@@ -118,10 +112,6 @@ func TestANewLeaderReservesWhatNominatedPodsDevicesConsume(t *testing.T) {
 	}
 	c.addPod("high", "5", using("claim"), c.addHighPriority())
 	patch("high", `{"nominatedNodeName": "n"}`)
-	c.eventually("the cache has the nomination", func() bool {
-		cached, err := informer.Pods(c.Server.Server.Informers()).Lister().Pods(ns).Get("high")
-		return err == nil && cached.Status.NominatedNodeName == "n"
-	})
 	c.runScheduler()
 	c.eventuallyRejected("high", "terminating pod on the nominated node")
 

@@ -15,7 +15,6 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/profile"
-	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 const driver = "gpu.example.com"
@@ -129,13 +128,9 @@ func TestABrokenSelectorIsShown(t *testing.T) {
 	c.addDevices("a", "large")
 	c.addClaim("broken", `device.attributes["`+driver+`"].missing`)
 	c.addPod("p", "1", using("broken"))
-	c.eventually("the error is shown", func() bool {
-		shown := c.condition("p")
-		unknownYet := strings.Contains(shown.Message, "not found") // the scheduler may see the pod before the claim
-		return shown.Reason != "" && !unknownYet && c.pod("p").Spec.NodeName == ""
-	})
-	if message := c.condition("p").Message; !strings.Contains(message, "CEL runtime error") {
-		t.Errorf("message %q", message)
+	c.eventuallyRejected("p", "CEL runtime error")
+	if node := c.pod("p").Spec.NodeName; node != "" {
+		t.Errorf("the pod is on %s", node)
 	}
 }
 
@@ -195,7 +190,7 @@ func TestDevicesCountInResourceScores(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Parallel()
-			c := cluster{Server: apitest.Start(t), t: t}
+			c := withoutScheduler(t, apitest.Start(t))
 			c.addNode("two", "4")
 			c.addNode("five", "4")
 			c.addDevices("two", "a", "b", "large")
@@ -206,9 +201,6 @@ func TestDevicesCountInResourceScores(t *testing.T) {
 			}}, metav1.CreateOptions{})
 			c.must(err)
 			c = newCluster(t, c.Server, func(c *scheduler.Config) { c.Profiles = profiles }) // its first lists have all devices
-			c.eventually("the cache has both nodes", func() bool {
-				return len(informer.Nodes(c.Server.Server.Informers()).Informer().GetStore().List()) == 2
-			})
 			c.runScheduler()
 			for i, node := range nodes {
 				name := fmt.Sprint("p", i)

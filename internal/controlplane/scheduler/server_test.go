@@ -10,6 +10,7 @@ import (
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
@@ -24,6 +25,7 @@ const ns = "default"
 // cluster is a real API server with the scheduler. Its nodes exist only as objects.
 type cluster struct {
 	*apitest.Server
+	Client    kubernetes.Interface // the test's; its writes reach the scheduler's caches in order
 	t         testing.TB
 	scheduler *scheduler.Scheduler
 }
@@ -44,9 +46,17 @@ func startServer(t testing.TB, change ...func(*scheduler.Config)) cluster {
 	return newCluster(t, apitest.Start(t), change...)
 }
 
+func withoutScheduler(t testing.TB, s *apitest.Server) cluster {
+	t.Helper()
+	if _, measured := t.(*testing.B); measured {
+		return cluster{Server: s, Client: s.Client, t: t}
+	}
+	return cluster{Server: s, Client: s.OrderedClient(t), t: t}
+}
+
 func newCluster(t testing.TB, s *apitest.Server, change ...func(*scheduler.Config)) cluster {
 	t.Helper()
-	c := cluster{Server: s, t: t}
+	c := withoutScheduler(t, s)
 	_, err := s.Client.CoreV1().ServiceAccounts(ns).Create(t.Context(), &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
 	c.must(err)
 	ctx := t.Context()
@@ -195,11 +205,6 @@ func (c cluster) addHighPriority() func(*v1.Pod) {
 	c.t.Helper()
 	_, err := c.Client.SchedulingV1().PriorityClasses().Create(c.t.Context(), &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Value: 7}, metav1.CreateOptions{})
 	c.must(err)
-	c.eventually("the class is known", func() bool {
-		_, err := c.Client.CoreV1().Pods(ns).Create(c.t.Context(), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Spec: v1.PodSpec{PriorityClassName: "high", Containers: []v1.Container{{Name: "c", Image: "i"}}}},
-			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		return err == nil
-	})
 	return func(p *v1.Pod) { p.Spec.PriorityClassName = "high" }
 }
 
