@@ -126,9 +126,7 @@ func TestLocalAPIServices(t *testing.T) {
 	eventually(t, "another server serves the metrics", func() bool {
 		return strings.Contains(k.run("get", "apiservice", metrics), "kube-system/metrics-server")
 	})
-	if out := k.fails("", "get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes"); !strings.Contains(out, "currently unable to handle the request") {
-		t.Errorf("without that server: %s", out)
-	}
+	k.eventuallyFails("currently unable to handle the request", "get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes")
 	k.run("delete", "apiservice", metrics)
 	eventually(t, "the built-in metrics are served again", func() bool {
 		out, err := k.try("", "get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes")

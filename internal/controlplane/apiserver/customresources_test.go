@@ -45,7 +45,7 @@ func TestCustomResources(t *testing.T) {
 	t.Parallel()
 	_, k := startWithKubectl(t)
 	k.stdin(crdYAML, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=60s")
+	k.awaitServed("boats.sea.example")
 	contains(t, k.stdin(boatYAML, "apply", "-f", "-"), "boat.sea.example/b created")
 	contains(t, k.run("get", "bo"), "SAILS", "b      2")
 	contains(t, k.run("get", "boat", "b", "-o", "jsonpath={.spec.name}"), "proa")
@@ -61,7 +61,7 @@ func TestCustomResources(t *testing.T) {
 	contains(t, k.fails(boatYAML, "patch", "boat", "b", "--type=merge", "-p", `{"spec":{"sails":0}}`), "should be greater than or equal to 1")
 	contains(t, k.stdin(boatYAML, "apply", "--server-side", "--force-conflicts", "-f", "-"), "serverside-applied")
 	contains(t, k.run("delete", "crd", "boats.sea.example"), "deleted")
-	contains(t, k.fails("", "get", "boats"), "the server doesn't have a resource type")
+	k.eventuallyFails("the server doesn't have a resource type", "get", "boats")
 }
 
 // A changed name makes the library write its cached copy of the conditions back.

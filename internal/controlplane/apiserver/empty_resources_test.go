@@ -25,7 +25,7 @@ func TestOnlyResourcesWithoutObjectsAreLeftOut(t *testing.T) {
 	t.Parallel()
 	s, k := startWithKubectl(t)
 	k.stdin(crdYAML, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=60s")
+	k.awaitServed("boats.sea.example")
 	for _, namespace := range []string{"por", "port", "ports"} {
 		k.run("create", "namespace", namespace)
 	}

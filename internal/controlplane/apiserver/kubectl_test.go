@@ -52,6 +52,25 @@ func (k kubectl) fails(in string, args ...string) string {
 	return out
 }
 
+// eventuallyFails waits until a command fails with the message.
+func (k kubectl) eventuallyFails(message string, args ...string) {
+	k.t.Helper()
+	eventually(k.t, "kubectl "+strings.Join(args, " ")+" fails with: "+message, func() bool {
+		out, err := k.try("", args...)
+		return err != nil && strings.Contains(out, message)
+	})
+}
+
+// awaitServed waits until a CustomResourceDefinition is established and in discovery, which follows it through a cache.
+func (k kubectl) awaitServed(name string) {
+	k.t.Helper()
+	k.run("wait", "--for=condition=Established", "crd/"+name, "--timeout=60s")
+	eventually(k.t, name+" is in discovery", func() bool {
+		listed, _ := k.try("", "api-resources", "-o", "name") // fails if another group is unavailable
+		return strings.Contains(listed, name)
+	})
+}
+
 func (k kubectl) try(in string, args ...string) (string, error) {
 	cmd := exec.CommandContext(k.t.Context(), "kubectl", args...)
 	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+k.config, "HOME="+k.t.TempDir())

@@ -30,7 +30,7 @@ spec:
 func TestLimits(t *testing.T) {
 	s, k := startWithKubectl(t)
 	k.stdin(deepCRD, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/deeps.limits.example", "--timeout=60s")
+	k.awaitServed("deeps.limits.example")
 	client := kubernetes.NewForConfigOrDie(s.TLSConfig(t, "admin", "system:masters")).CoreV1().RESTClient()
 	configMap := func(name, metadata, data string) string {
 		return `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"` + name + `"` + metadata + `},"data":{` + data + `}}`

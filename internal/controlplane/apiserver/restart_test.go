@@ -60,7 +60,7 @@ func TestNoPathIsMissingAfterRestart(t *testing.T) {
 	})
 	k := newKubectl(t, s)
 	k.stdin(crdYAML, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=60s")
+	k.awaitServed("boats.sea.example")
 	contains(t, k.stdin(boatYAML, "apply", "-f", "-"), "boat.sea.example/b created")
 	k.stdin(apiServiceYAML, "create", "-f", "-")
 

@@ -70,7 +70,7 @@ func defineBoats(t *testing.T, s *apitest.Server) {
 	t.Helper()
 	k := newKubectl(t, s)
 	k.stdin(crdYAML, "apply", "-f", "-")
-	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=60s")
+	k.awaitServed("boats.sea.example")
 	k.stdin(boatYAML, "apply", "-f", "-")
 	k.stdin(boatPoliciesYAML, "create", "-f", "-")
 }

@@ -22,9 +22,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/client-go/metadata"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
@@ -101,6 +102,22 @@ func (c *cluster) eventually(what string, done func() bool) {
 	if !waittest.Poll(30*time.Second, done) {
 		c.t.Fatalf("never: %s; pods %v, events %q", what, c.shown(), c.events())
 	}
+}
+
+// awaitCache waits until the controllers' cache of a resource has what is stored. As upstream, each resource has its own
+// cache, so a controller may otherwise act on a later write to another resource first.
+func (c *cluster) awaitCache(resource schema.GroupVersionResource) {
+	c.t.Helper()
+	client, cached := metadata.NewForConfigOrDie(c.LoopbackConfig()).Resource(resource), c.caches.Informer(resource).GetStore()
+	isStale := func(stored metav1.PartialObjectMetadata) bool {
+		object, found, _ := cached.Get(&stored)
+		return !found || object.(metav1.Object).GetResourceVersion() != stored.ResourceVersion
+	}
+	c.eventually("the controllers see the stored "+resource.Resource, func() bool {
+		stored, err := client.List(c.t.Context(), metav1.ListOptions{})
+		c.must(stored, err)
+		return len(cached.ListKeys()) == len(stored.Items) && !slices.ContainsFunc(stored.Items, isStale)
+	})
 }
 
 func (c *cluster) pods() []v1.Pod {
@@ -222,11 +239,7 @@ func TestAnOrphanedReplicaSetIsAdopted(t *testing.T) {
 	c.running("the first Deployment has its ReplicaSet", func() bool { return slices.Equal(owners(), []string{"first"}) })
 	c.must(nil, apps.Deployments(ns).Delete(ctx, "first", metav1.DeleteOptions{PropagationPolicy: ptr(metav1.DeletePropagationOrphan)}))
 	c.eventually("the ReplicaSet is an orphan", func() bool { return slices.Equal(owners(), []string{"nobody"}) })
-	// As upstream, the controller learns of orphans from its cache, which may lag behind that of Deployments.
-	c.eventually("the controller sees the orphan", func() bool {
-		sets, err := informer.ReplicaSets(c.caches).Lister().List(labels.Everything())
-		return err == nil && len(sets) == 1 && metav1.GetControllerOf(sets[0]) == nil
-	})
+	c.awaitCache(appsv1.SchemeGroupVersion.WithResource("replicasets"))
 	create("second")
 	c.running("the second Deployment is complete", func() bool {
 		d, err := apps.Deployments(ns).Get(ctx, "second", metav1.GetOptions{})
@@ -386,6 +399,7 @@ func TestReplicasAreKeptAdoptedAndScaled(t *testing.T) {
 	ctx, pods := t.Context(), c.Client.CoreV1().Pods(ns)
 	orphan := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "orphan", Labels: map[string]string{"app": "a"}}, Spec: template("v").Spec}
 	c.must(pods.Create(ctx, orphan, metav1.CreateOptions{}))
+	c.awaitCache(v1.SchemeGroupVersion.WithResource("pods"))
 	rcs := c.Client.CoreV1().ReplicationControllers(ns)
 	c.must(rcs.Create(ctx, &v1.ReplicationController{
 		ObjectMeta: metav1.ObjectMeta{Name: "r"},

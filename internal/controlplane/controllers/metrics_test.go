@@ -59,6 +59,7 @@ func TestAVolumeIsMeasuredUntilItIsDetached(t *testing.T) {
 	})
 	forced := c.metricsGrow(map[string]float64{`attach_detach_controller_attachdetach_controller_forced_detaches{reason="out-of-service"}`: 1})
 	c.kubectl("taint", "node", "n", v1.TaintNodeOutOfService+":NoSchedule")
+	c.awaitCache(v1.SchemeGroupVersion.WithResource("nodes"))
 	modes, size := []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}, v1.ResourceList{v1.ResourceStorage: resource.MustParse("1")}
 	c.must(c.Client.CoreV1().PersistentVolumes().Create(t.Context(), &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: v1.PersistentVolumeSpec{
 		AccessModes: modes, Capacity: size, PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: "d", VolumeHandle: "h"}},

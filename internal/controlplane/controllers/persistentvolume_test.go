@@ -44,6 +44,7 @@ func TestAProvisionerIsMeasuredUntilItsClassIsDeleted(t *testing.T) {
 	released := c.metricsGrow(map[string]float64{`pv_collector_unbound_pv_count{storage_class="fast"}`: 1})
 	deleted := c.metricsGrow(map[string]float64{`volume_operation_total_seconds_count{operation_name="delete",plugin_name="d"}`: 1})
 	c.kubectl("delete", "storageclass", "--all") // the claim must precede its default class
+	c.awaitCache(storagev1.SchemeGroupVersion.WithResource("storageclasses"))
 	claim := c.createClaim()
 	c.must(c.Client.StorageV1().StorageClasses().Create(t.Context(), &storagev1.StorageClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "fast", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}}, Provisioner: "d",
