@@ -28,8 +28,6 @@ const (
 	maxInFlight = 1000
 	// udpSize is the EDNS buffer size that avoids fragmentation (DNS flag day 2020).
 	udpSize = 1232
-	// nodeOrder is the default policy for the servers of resolv.conf.
-	nodeOrder = "node order"
 )
 
 var (
@@ -57,7 +55,7 @@ func (s *Server) withForward(config corefile.Forward, next handler) handler {
 	f.sessions = tls.NewLRUClientSessionCache(len(f.Servers))
 	toNode := slices.Contains(f.Servers, corefile.ResolvConf)
 	if toNode && f.Policy == "" {
-		f.Policy, f.Failover = nodeOrder, append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
+		f.Policy, f.Failover = "sequential", append(f.Failover, dns.RcodeServerFailure, dns.RcodeRefused)
 	}
 	f.Policy = cmp.Or(f.Policy, "random")
 	return func(ctx context.Context, q query) (*dns.Msg, error) {

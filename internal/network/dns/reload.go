@@ -141,8 +141,12 @@ func (r *reloader) reload(configMap *v1.ConfigMap, data map[string]string) {
 	}
 	r.seen = data
 	if err := s.load(data); err != nil {
-		s.log.Error("The Corefile is invalid; DNS keeps its previous configuration", "configMap", corefileKey, "err", err)
-		r.recorder.Eventf(configMap, v1.EventTypeWarning, "InvalidCorefile", "DNS keeps its previous configuration: %v", err)
+		inEffect := "DNS keeps its previous configuration"
+		if maps.Equal(*s.files.Load(), corefile.Default(s.zone.Domain)) {
+			inEffect = "DNS uses the default Corefile"
+		}
+		s.log.Error("The Corefile is invalid; "+inEffect, "configMap", corefileKey, "err", err)
+		r.recorder.Eventf(configMap, v1.EventTypeWarning, "InvalidCorefile", "%s: %v", inEffect, err)
 		return
 	}
 	s.saver.signal()

@@ -54,13 +54,18 @@ func TestServerFollowsTheConfigMap(t *testing.T) {
 		t.Helper()
 		eventually(t, when, func() bool { return slices.Contains(addressesIn(ask(t, udp, server, "A", "a.test")), want) })
 	}
+	rejects := func(inEffect string) {
+		t.Helper()
+		setCorefile(t, client, ". {\nwhoami\n}")
+		if event := <-events.Events; !strings.Contains(event, inEffect+`: line 2: "whoami"`) {
+			t.Error(event)
+		}
+	}
 	resolves("without a ConfigMap", "192.0.2.1")
+	rejects("uses the default Corefile")
 	setCorefile(t, client, ". {\ncache\nhosts {\n192.0.2.7 a.test\n}\n}")
 	resolves("with a Corefile", "192.0.2.7")
-	setCorefile(t, client, ". {\nwhoami\n}")
-	if event := <-events.Events; !strings.Contains(event, `line 2: "whoami"`) {
-		t.Error(event)
-	}
+	rejects("keeps its previous configuration")
 	resolves("after an invalid change", "192.0.2.7")
 	setCorefile(t, client, ". {\ncache\nhosts /etc/coredns/NodeHosts\n}")
 	resolves("after a valid change", "192.0.2.8")
