@@ -67,6 +67,7 @@ func (d *decision) run() {
 	}
 	d.collectGarbage()
 	d.setWaiting()
+	d.reportRunningRetries()
 	d.mem.Phase = d.phase()
 	d.saveContainers()
 }
@@ -99,9 +100,7 @@ func (d *decision) request(a Action) {
 		return
 	}
 	if r, ok := d.mem.Retries[a.ID]; ok && r.At.After(d.in.Now) {
-		d.waitFor(a.Container, fmt.Sprintf("another attempt at %s, which failed: %s", a.Kind, r.Message), r.At)
-		d.cause(podwait.Cause{Reason: cmp.Or(failureReasons[a.Kind], podwait.ActionFailed), Message: r.Message, Target: string(a.Kind)})
-		d.hint(r.Hint)
+		d.waitForRetry(a, r, r.At)
 		return
 	}
 	for _, other := range d.out.Actions {
@@ -112,8 +111,6 @@ func (d *decision) request(a Action) {
 	d.out.Actions = append(d.out.Actions, a)
 	d.logReason(a.Reason, subject(a), string(a.Kind), a.Why)
 }
-
-var failureReasons = map[Kind]podwait.Reason{MountVolumes: podwait.MountFailed, CreateSandbox: podwait.SandboxFailed}
 
 func subject(a Action) string {
 	return cmp.Or(a.Container, a.Volume)

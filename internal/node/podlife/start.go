@@ -3,8 +3,6 @@ package podlife
 import (
 	"fmt"
 	"time"
-
-	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
 // startContainer starts or restarts a container. It first waits for the pod's volumes and sandbox, and then for the
@@ -24,10 +22,8 @@ func (d *decision) startContainer(v *containerState, why string) {
 		}
 		return
 	}
-	if f := v.mem.StartFailure; f != nil && d.in.Now.Before(v.mem.StartRetry.At) {
-		d.waitFor(v.spec.Name, "another attempt to start it, which failed: "+f.Message, v.mem.StartRetry.At)
-		d.cause(podwait.Cause{Reason: podwait.StartFailed, Message: f.Message})
-		d.hint(f.Hint)
+	if v.mem.StartFailure != nil && d.in.Now.Before(v.mem.StartRetry.At) {
+		d.waitForStartRetry(v, v.mem.StartRetry.At)
 		return
 	}
 	if !d.podReady(v.spec.Name) {

@@ -1,0 +1,50 @@
+package podlife
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proa-project/proa/internal/kube/podwait"
+)
+
+var failureReasons = map[Kind]podwait.Reason{MountVolumes: podwait.MountFailed, CreateSandbox: podwait.SandboxFailed}
+
+// waitForRetry reports the last failure of an action. The time is that of the next attempt, or zero while that runs.
+func (d *decision) waitForRetry(a Action, r Retry, until time.Time) {
+	d.waitFor(a.Container, fmt.Sprintf("another attempt at %s, which failed: %s", a.Kind, r.Message), until)
+	d.cause(podwait.Cause{Reason: cmp.Or(failureReasons[a.Kind], podwait.ActionFailed), Message: r.Message, Target: string(a.Kind)})
+	d.hint(r.Hint)
+}
+
+// waitForStartRetry is waitForRetry for the start of a container.
+func (d *decision) waitForStartRetry(v *containerState, until time.Time) {
+	f := v.mem.StartFailure
+	d.waitFor(v.spec.Name, "another attempt to start it, which failed: "+f.Message, until)
+	d.cause(podwait.Cause{Reason: podwait.StartFailed, Message: f.Message})
+	d.hint(f.Hint)
+}
+
+// reportRunningRetries keeps a failure visible during the next attempt, so that a diagnosis does not depend on when it
+// is made. A pull carries its last failure in its action; see requestPull.
+func (d *decision) reportRunningRetries() {
+	running := slices.AppendSeq(slices.Clone(d.out.Actions), maps.Values(d.in.InFlight))
+	slices.SortFunc(running, func(a, b Action) int { return strings.Compare(a.ID, b.ID) })
+	for _, a := range running {
+		if r, failed := d.mem.Retries[a.ID]; failed && !slices.Contains(d.out.Cancel, a.ID) {
+			d.waitForRetry(a, r, time.Time{})
+		}
+	}
+	if d.mem.Stop != nil {
+		return
+	}
+	for _, v := range d.containers {
+		failed := v.mem.StartRetry.Failures > 0 && v.mem.StartFailure != nil && v.mem.Waiting == v.mem.StartFailure
+		if failed && (d.inProgress(PullImage, v.spec.Name) || d.inProgress(StartContainer, v.spec.Name)) {
+			d.waitForStartRetry(v, time.Time{})
+		}
+	}
+}
