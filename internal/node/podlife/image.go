@@ -15,7 +15,7 @@ import (
 func (d *decision) ensureImage(v *containerState, attempt int) bool {
 	m := &v.mem.Image
 	if m.Image != v.spec.Image {
-		*m = ImageMemory{Image: v.spec.Image}
+		*m, v.mem.StartRetry = ImageMemory{Image: v.spec.Image}, Retry{} // failures with another image do not count
 	}
 	if m.Ref != "" && m.Attempt == attempt {
 		return true

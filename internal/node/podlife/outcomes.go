@@ -171,7 +171,7 @@ func (d *decision) applyStart(o Outcome) {
 		return
 	}
 	v.mem.StartFailure = &Waiting{Reason: o.Reason, Message: o.Message, Hint: o.Hint}
-	v.mem.Image = ImageMemory{} // the next start applies the pull policy again
+	v.mem.Image = ImageMemory{Image: o.Action.Image} // the next start applies the pull policy again
 	for _, mount := range v.spec.VolumeMounts {
 		delete(d.mem.Volumes, mount.Name)
 	}

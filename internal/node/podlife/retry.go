@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+
 	"github.com/proa-project/proa/internal/kube/podwait"
 )
 
@@ -42,8 +44,13 @@ func (d *decision) reportRunningRetries() {
 		return
 	}
 	for _, v := range d.containers {
-		failed := v.mem.StartRetry.Failures > 0 && v.mem.StartFailure != nil && v.mem.Waiting == v.mem.StartFailure
-		if failed && (d.inProgress(PullImage, v.spec.Name) || d.inProgress(StartContainer, v.spec.Name)) {
+		isStarting := func(a Action) bool {
+			isMounted := func(m v1.VolumeMount) bool { return m.Name == a.Volume }
+			return (a.Kind == PullImage || a.Kind == StartContainer) &&
+				(a.Container == v.spec.Name || slices.ContainsFunc(v.spec.VolumeMounts, isMounted))
+		}
+		failed := v.mem.StartRetry.Failures > 0 && v.mem.StartFailure != nil && !v.running()
+		if failed && slices.ContainsFunc(running, isStarting) {
 			d.waitForStartRetry(v, time.Time{})
 		}
 	}
