@@ -69,3 +69,30 @@ inNetworkOf ${found%/cgroup} | grep "inet $(later .status.podIP)/"`)
 	l.Must("rm /run/proa-cri; proa down --purge --name first")
 	l.Expect("^kept$", "cat /var/log/pods/old/0.log; find /run -name '*proa*'")
 }
+
+// Without systemd, a host's mounts are private, and nodes add their own to make them propagate.
+func TestNoMountOutlivesTheClustersOfAHostWithPrivateMounts(t *testing.T) {
+	l := newLaptop(t)
+	l.Prelude += `
+		up() { proa up --service=false --kubeconfig $KUBECONFIG --eviction-hard 'memory.available<100Mi' --images busybox.tar "$@"; }
+		pod() {
+			proa kubectl --name $1 run p --image=busybox:1.28 -- sh -c 'trap exit TERM; sleep 3600 & wait'
+			proa kubectl --name $1 wait --for=condition=Ready pod/p --timeout=120s
+		}
+		down() { proa down --purge --name $1; }`
+	l.Must("mount --make-rprivate /; findmnt --list --output TARGET >~/mounts")
+
+	for _, script := range []string{
+		"up --name a; pod a; proa down --name a",
+		"up --name a; proa restart --name a; down a",
+		"up --name a --nodes 2; pod a; down a",
+		"up --name a --isolated; pod a; down a",
+		"up --name a --private-host-paths; pod a; down a",
+		"up --name a; up --name b; down a; pod b; down b",
+		"proa up --ephemeral -- true",
+		"up --name a; ip netns add own; proa down --name a; ip netns exec own true; ip netns delete own; down a",
+	} {
+		l.Must(script)
+		l.Expect("^$", "findmnt --list --output TARGET | diff ~/mounts -; find /run -name '*proa*' -o -name netns")
+	}
+}

@@ -125,7 +125,7 @@ func (d Dirs) Remove() error {
 			errs = append(errs, fmt.Errorf("remove %s: %w", dir, err))
 		}
 	}
-	return errors.Join(append(errs, undoShared(d.Pods), undoShared(d.Plugins))...)
+	return errors.Join(append(errs, undoShared(d.Pods, unix.MNT_DETACH), undoShared(d.Plugins, unix.MNT_DETACH))...)
 }
 
 // lock takes the host-wide lock that stops clusters from changing the well-known paths concurrently.

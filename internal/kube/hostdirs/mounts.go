@@ -69,26 +69,35 @@ func makeShared(dir string, mode fs.FileMode) error {
 	if err := os.MkdirAll(dir, mode); err != nil {
 		return err
 	}
-	if on, err := mounts.Containing(dir); err == nil && mounts.Propagates(on, false) {
-		return nil
-	}
-	below, err := mountinfo.GetMounts(mountinfo.PrefixFilter(dir))
-	if err != nil || len(below) > 0 {
+	if needed, err := needsSelfBind(dir); !needed {
 		return err
 	}
+	return selfBind(dir)
+}
+
+// needsSelfBind reports whether makeShared would mount dir.
+func needsSelfBind(dir string) (bool, error) {
+	if on, err := mounts.Containing(dir); err == nil && mounts.Propagates(on, false) {
+		return false, nil
+	}
+	below, err := mountinfo.GetMounts(mountinfo.PrefixFilter(dir))
+	return err == nil && len(below) == 0, err
+}
+
+func selfBind(dir string) error {
 	if err := unix.Mount(dir, dir, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", dir, err)
 	}
 	return setShared(dir)
 }
 
-// undoShared undoes makeShared.
-func undoShared(dir string) error {
+// undoShared undoes makeShared. Without MNT_DETACH in flags, it fails if dir has submounts.
+func undoShared(dir string, flags int) error {
 	found, err := mountinfo.GetMounts(mountinfo.ParentsFilter(dir))
 	if err != nil || !boundToItself(dir, found) {
 		return err // not mounted, or mounted by the user
 	}
-	if err := unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
+	if err := unix.Unmount(dir, flags|unix.UMOUNT_NOFOLLOW); err != nil {
 		return fmt.Errorf("unmount %s: %w", dir, err)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/sys/beneath"
+	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -23,6 +24,8 @@ const (
 	// CRI holds only CRISocket, so that a pod can mount the directory and reconnect after a restart.
 	CRI       = "/run/proa-cri"
 	CRISocket = "cri.sock"
+	// netNSMark is a file that exists if a node has mounted NetNS onto itself. `ip netns` makes an identical mount, which must stay.
+	netNSMark = "/run/proa-netns"
 )
 
 // Runtime shows the network namespaces and the socket of a node's container runtime at their well-known paths.
@@ -87,7 +90,7 @@ func (r Runtime) CheckNamespaces() error {
 // Prepare must precede Publish. It deletes the node's files in NetNS that have outlived their mounts, as they do when a
 // container restarts.
 func (r Runtime) Prepare() error {
-	if err := makeShared(r.namespaces().target, 0o755); err != nil {
+	if err := r.shareNamespaces(); err != nil {
 		return err
 	}
 
@@ -99,6 +102,27 @@ func (r Runtime) Prepare() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// shareNamespaces is makeShared for NetNS, which belongs to no single node. RemoveMountPoints undoes it.
+func (r Runtime) shareNamespaces() error {
+	unlock, err := filelock.Dir(filepath.Dir(r.Run)) // nodes that start together would each add a mount
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	dir := r.namespaces().target
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	if needed, err := needsSelfBind(dir); !needed {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(r.Root, netNSMark), nil, 0o600); err != nil {
+		return err
+	}
+	return selfBind(dir)
 }
 
 func (r Runtime) name(sandboxID string) string { return "proa-" + r.ID + "-" + sandboxID }
@@ -187,9 +211,13 @@ func (r Runtime) Remove() error {
 	return err
 }
 
-// RemoveRuntimeMountPoints deletes CRI and NetNS if they are empty. It must be called only when no cluster is running.
-func RemoveRuntimeMountPoints() {
-	if unix.Rmdir(CRI) == nil { // otherwise no node has had the paths
-		_ = unix.Rmdir(NetNS)
+// RemoveMountPoints undoes the mount that any node's Prepare has made, and deletes CRI and NetNS, unless other software
+// uses them. It must be called only when no cluster is running.
+func (r Runtime) RemoveMountPoints() {
+	netNS, mark := r.namespaces().target, filepath.Join(r.Root, netNSMark)
+	unmounted := fspath.Exists(mark) && undoShared(netNS, 0) == nil && os.Remove(mark) == nil
+	hadPaths := unix.Rmdir(r.socket().target) == nil
+	if unmounted || hadPaths {
+		_ = unix.Rmdir(netNS)
 	}
 }

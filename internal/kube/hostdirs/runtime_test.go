@@ -2,24 +2,35 @@ package hostdirs
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/hosttest"
+	"github.com/proa-project/proa/internal/sys/mounts"
 )
 
 const anyNamespace = "/proc/self/ns/net"
 
-func sharedHost(t *testing.T) (root string) {
+// privateHost is like a host without systemd, whose mounts do not propagate.
+func privateHost(t *testing.T) (root string) {
 	hosttest.NeedRoot(t)
 	root = t.TempDir()
 	must(t, unix.Mount("tmpfs", root, "tmpfs", 0, ""))
 	t.Cleanup(func() { must(t, unix.Unmount(root, unix.MNT_DETACH)) })
+	must(t, unix.Mount("", root, "", unix.MS_PRIVATE, ""))
+	return root
+}
+
+func sharedHost(t *testing.T) (root string) {
+	root = privateHost(t)
 	must(t, setShared(root))
 	return root
 }
@@ -50,6 +61,53 @@ func TestNodesRemoveOnlyTheirOwnNamespaces(t *testing.T) {
 	left, err := filepath.Glob(root + NetNS + "/*")
 	if want := []string{root + NetNS + "/cni-1", root + NetNS + "/proa-b-2"}; err != nil || !slices.Equal(left, want) {
 		t.Errorf("got %v, %v", left, err)
+	}
+}
+
+func TestTheNamespaceDirectoryIsRemovedWithItsMount(t *testing.T) {
+	root := privateHost(t)
+	var nodes errgroup.Group
+	for i := range 16 {
+		nodes.Go(Runtime{Root: root, Run: fmt.Sprint(root, "/", i), ID: fmt.Sprint(i)}.Prepare)
+	}
+	must(t, nodes.Wait())
+	if on, err := mounts.Containing(root + NetNS); err != nil || !mounts.Propagates(on, false) {
+		t.Fatalf("got %v, %v, want a shared mount", on, err)
+	}
+
+	Runtime{Root: root, Run: root + "/last", ID: "last"}.RemoveMountPoints()
+	if left, err := os.ReadDir(root + "/run"); err != nil || len(left) > 0 {
+		t.Errorf("got %v, %v, want an empty directory", left, err)
+	}
+}
+
+func TestTheNamespaceDirectoryStaysWhileOthersUseIt(t *testing.T) {
+	root := privateHost(t)
+	r, foreign := Runtime{Root: root, Run: root + "/a", ID: "a"}, root+NetNS+"/cni-1"
+	must(t, r.Prepare())
+	touch(t, foreign)
+	must(t, unix.Mount(anyNamespace, foreign, "", unix.MS_BIND, ""))
+
+	r.RemoveMountPoints()
+	if !isNamespace(foreign) {
+		t.Fatal("the namespace of other software is gone")
+	}
+
+	must(t, unpin([]string{foreign}))
+	r.RemoveMountPoints()
+	if left, err := os.ReadDir(root + "/run"); err != nil || len(left) > 0 {
+		t.Errorf("got %v, %v, want an empty directory", left, err)
+	}
+}
+
+func TestTheMountOfIPNetnsStays(t *testing.T) {
+	root := privateHost(t)
+	r := Runtime{Root: root, Run: root + "/a", ID: "a"}
+	must(t, errors.Join(makeShared(root+NetNS, 0o755), r.ProvideSocket(), r.Prepare(), r.Remove()))
+
+	r.RemoveMountPoints()
+	if mounted, err := mountinfo.Mounted(root + NetNS); !mounted {
+		t.Errorf("the mount is gone: %v", err)
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/proa-project/proa/internal/cluster/isolation/enclave"
 	"github.com/proa-project/proa/internal/cluster/state/host"
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/kube/hostdirs"
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/cni/chain"
 	"github.com/proa-project/proa/internal/network/packetfilter"
@@ -83,7 +82,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 		return err
 	}
 	if os.Remove(filepath.Dir(l.Run)) == nil { // no other cluster has a run directory
-		hostdirs.RemoveRuntimeMountPoints()
+		host.RuntimeDirs(l).RemoveMountPoints()
 	}
 	if purge {
 		return errors.Join(removeData(ctx, l), host.Forget(l))
