@@ -125,7 +125,7 @@ func (l *lease) deleteCluster(ctx context.Context) error {
 	switch {
 	case l.APIOnly:
 		// Unmounting the tmpfs normally discards the files, but an API-only cluster might not be on a tmpfs.
-		err = errors.Join(cleanup.RemoveEmpty(l.Layout.Data), beneath.Purge(l.Layout.Data), os.RemoveAll(l.Layout.Run))
+		err = errors.Join(cleanup.RemoveEmpty(l.Layout.Data), beneath.Purge(l.Layout.Data), cleanup.RemoveRunDir(l.Layout))
 	case l.Placement == plan.UserNamespace:
 		err = deleteRootless(ctx, l.Layout)
 	case fspath.Exists(onDiskMarker(l.Layout)):

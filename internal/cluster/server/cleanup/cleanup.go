@@ -26,6 +26,8 @@ import (
 	"github.com/proa-project/proa/internal/node/shutdown"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/sys/beneath"
+	"github.com/proa-project/proa/internal/sys/filelock"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // cleanupGracePeriod is the time between SIGTERM and SIGKILL for containers that Run stops. StopPods is the graceful way.
@@ -78,16 +80,33 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	if err != nil {
 		return err // never delete files below a remaining mount
 	}
-	if err := beneath.Remove(l.Run); err != nil { // beneath.Remove does not descend into remaining mounts
+	if err := RemoveRunDir(l); err != nil {
 		return err
-	}
-	if os.Remove(filepath.Dir(l.Run)) == nil { // no other cluster has a run directory
-		host.RuntimeDirs(l).RemoveMountPoints()
 	}
 	if purge {
 		return errors.Join(removeData(ctx, l), host.Forget(l))
 	}
 	return host.ClearTransient(l)
+}
+
+// RemoveRunDir deletes the run directory of a stopped cluster. If it was the host's last one, what the clusters share goes too.
+func RemoveRunDir(l layout.Layout) error {
+	if err := beneath.Remove(l.Run); err != nil { // beneath.Remove does not descend into remaining mounts
+		return err
+	}
+
+	all := filepath.Dir(l.Run)
+	unlock, err := filelock.Dir(all) // a node that starts meanwhile takes this lock before it uses the mount points
+	if err != nil {
+		return fspath.IgnoreNotExist(err)
+	}
+	defer unlock()
+	if others, err := os.ReadDir(all); err != nil || len(others) > 0 {
+		return fspath.IgnoreNotExist(err)
+	}
+	host.RuntimeDirs(l).RemoveMountPoints()
+	_ = os.Remove(all) // it is a mount point in a container, and a starting cluster may have filled it
+	return nil
 }
 
 // removeClusterCgroups kills the keeper first, which could still create cgroups of pods. The cluster's own cgroup goes last,
