@@ -90,6 +90,8 @@ func TestNoMountOutlivesTheClustersOfAHostWithPrivateMounts(t *testing.T) {
 		"up --name a --private-host-paths; pod a; down a",
 		"up --name a; up --name b; down a; pod b; down b",
 		"proa up --ephemeral -- true",
+		"up --name a; proa up --ephemeral --api-only -- proa down --purge --name a",
+		"up --name a; pod a; fails rm -rf /var/lib/proa.d/a; proa down --name a; rm -r /var/lib/proa.d/a",
 		"up --name a; ip netns add own; proa down --name a; ip netns exec own true; ip netns delete own; down a",
 	} {
 		l.Must(script)

@@ -92,7 +92,7 @@ func (d Dirs) Provide() error {
 func (d Dirs) Provided() bool { return len(d.missing()) == 0 }
 
 // Remove unmounts all pod volumes, subPaths and staged CSI volumes, and then the mounts that Dirs.Share and
-// Dirs.Provide created. It does not touch mounts created by other software.
+// Dirs.Provide created, even if their sources have been deleted. It does not touch the live mounts of other software.
 func (d Dirs) Remove() error {
 	if err := errors.Join(unmountInSubdirs(d.Pods), unmountInSubdirs(d.Plugins)); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (d Dirs) Remove() error {
 	var errs []error
 	var dirs []string
 	for _, m := range d.mounts() {
-		if !m.mounted() {
+		if !m.mounted() && !m.stale() {
 			continue // keep the directory: a kubelet may be watching it, even if it is empty
 		}
 		dirs = append(dirs, m.target)

@@ -24,6 +24,20 @@ func (m bindMount) mounted() bool {
 	return err == nil && isMount
 }
 
+// stale reports whether a directory that has since been deleted is mounted at the target.
+func (m bindMount) stale() bool {
+	target, err := filepath.EvalSymlinks(m.target)
+	if err != nil {
+		return false
+	}
+	on, err := mounts.Containing(target)
+	return err == nil && showsDeleted(on, target)
+}
+
+func showsDeleted(m *mountinfo.Info, target string) bool {
+	return m.Mountpoint == target && strings.HasSuffix(m.Root, "//deleted")
+}
+
 // shown reports whether the source and the target are one directory, whichever is mounted at the other.
 func (m bindMount) shown() bool { return fspath.Same(m.target, m.source) }
 

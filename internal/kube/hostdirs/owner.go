@@ -111,7 +111,7 @@ func (m bindMount) checkNoMounts() error {
 		return nil
 	}
 
-	if first := found[i]; first.Mountpoint != target || !strings.HasSuffix(first.Root, "//deleted") {
+	if first := found[i]; !showsDeleted(first, target) {
 		return fmt.Errorf("%w: %s is mounted by other software", ErrTaken, first.Mountpoint)
 	}
 	if err := beneath.Unmount(target, unix.MNT_DETACH); err != nil {
