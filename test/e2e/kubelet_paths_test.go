@@ -79,8 +79,11 @@ func TestNoMountOutlivesTheClustersOfAHostWithPrivateMounts(t *testing.T) {
 			proa kubectl --name $1 run p --image=busybox:1.28 -- sh -c 'trap exit TERM; sleep 3600 & wait'
 			proa kubectl --name $1 wait --for=condition=Ready pod/p --timeout=120s
 		}
-		down() { proa down --purge --name $1; }`
-	l.Must("mount --make-rprivate /; findmnt --list --output TARGET >~/mounts")
+		down() { proa down --purge --name $1; }
+		mountsOn() { awk -v id=$(awk '/^mnt_id/ { print $2 }' /proc/self/fdinfo/3 3<$1) '$2 == id { print $5 }' /proc/self/mountinfo; }`
+	// These are on the host's own file systems. Its other mounts, some hidden at the same paths, follow those of concurrent tests.
+	const eachOwn = "for dir in /run /var /var/lib/; do "
+	l.Must(eachOwn + "mount --make-private $(stat -c %m $dir); done")
 
 	for _, script := range []string{
 		"up --name a; pod a; proa down --name a",
@@ -95,6 +98,6 @@ func TestNoMountOutlivesTheClustersOfAHostWithPrivateMounts(t *testing.T) {
 		"up --name a; ip netns add own; proa down --name a; ip netns exec own true; ip netns delete own; down a",
 	} {
 		l.Must(script)
-		l.Expect("^$", "findmnt --list --output TARGET | diff ~/mounts -; find /run -name '*proa*' -o -name netns")
+		l.Expect("^$", eachOwn+"mountsOn $dir; done; find /run -name '*proa*' -o -name netns")
 	}
 }
