@@ -95,7 +95,7 @@ func needsSelfBind(dir string) (bool, error) {
 		return false, nil
 	}
 	below, err := mountinfo.GetMounts(mountinfo.PrefixFilter(dir))
-	return err == nil && len(below) == 0, err
+	return err == nil && !slices.ContainsFunc(below, isVisible), err
 }
 
 func selfBind(dir string) error {

@@ -100,6 +100,16 @@ func TestTheNamespaceDirectoryStaysWhileOthersUseIt(t *testing.T) {
 	}
 }
 
+func TestAHiddenMountDoesNotKeepTheNamespaceDirectoryPrivate(t *testing.T) {
+	root := privateHost(t)
+	must(t, errors.Join(makeShared(root+NetNS, 0o755), unix.Mount("tmpfs", root+"/run", "tmpfs", 0, "")))
+
+	must(t, Runtime{Root: root, Run: root + "/a", ID: "a"}.Prepare())
+	if on, err := mounts.Containing(root + NetNS); err != nil || !mounts.Propagates(on, false) {
+		t.Errorf("got %v, %v, want a shared mount", on, err)
+	}
+}
+
 func TestTheMountOfIPNetnsStays(t *testing.T) {
 	root := privateHost(t)
 	r := Runtime{Root: root, Run: root + "/a", ID: "a"}

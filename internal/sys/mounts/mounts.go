@@ -4,6 +4,7 @@ package mounts
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/moby/sys/mountinfo"
@@ -41,16 +42,26 @@ func Aliases(dir string) (paths []string, err error) {
 	return paths, nil
 }
 
-// top returns the mount with the longest mount point that contains path, or nil. Among stacked
-// mounts, the last one wins.
-func top(table []*mountinfo.Info, path string) (found *mountinfo.Info) {
-	for _, m := range table {
-		contains := strings.HasPrefix(path+"/", strings.TrimSuffix(m.Mountpoint, "/")+"/")
-		if contains && (found == nil || len(m.Mountpoint) >= len(found.Mountpoint)) {
-			found = m
-		}
+// top returns the mount in which a lookup of path ends, or nil. The table also has the mounts that later ones hide.
+func top(table []*mountinfo.Info, path string) *mountinfo.Info {
+	along := slices.DeleteFunc(slices.Clone(table), func(m *mountinfo.Info) bool {
+		return !strings.HasPrefix(path+"/", strings.TrimSuffix(m.Mountpoint, "/")+"/")
+	})
+	if len(along) == 0 {
+		return nil
 	}
-	return found
+	slices.SortStableFunc(along, func(a, b *mountinfo.Info) int { return len(a.Mountpoint) - len(b.Mountpoint) })
+
+	// Of the mounts on one parent, a lookup enters the one that is nearest to the root.
+	found := along[0]
+	for {
+		i := slices.IndexFunc(along, func(m *mountinfo.Info) bool { return m.Parent == found.ID && m.Mountpoint != "/" })
+		if i < 0 {
+			return found
+		}
+		found = along[i]
+		along = slices.Delete(along, i, i+1)
+	}
 }
 
 // Propagates reports whether the mount has shared propagation. If slaveIsEnough is true, slave propagation also counts.
