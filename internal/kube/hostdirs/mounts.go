@@ -107,8 +107,7 @@ func selfBind(dir string) error {
 
 // undoShared undoes makeShared. Without MNT_DETACH in flags, it fails if dir has submounts.
 func undoShared(dir string, flags int) error {
-	found, err := mountinfo.GetMounts(mountinfo.ParentsFilter(dir))
-	if err != nil || !boundToItself(dir, found) {
+	if own, err := boundToItself(dir); !own {
 		return err // not mounted, or mounted by the user
 	}
 	if err := unix.Unmount(dir, flags|unix.UMOUNT_NOFOLLOW); err != nil {
@@ -117,21 +116,20 @@ func undoShared(dir string, flags int) error {
 	return nil
 }
 
-// boundToItself reports whether the topmost mount at dir is a bind mount of dir onto itself.
-func boundToItself(dir string, table []*mountinfo.Info) bool {
-	for _, m := range slices.Backward(table) {
-		if m.Mountpoint != dir {
-			continue
-		}
-		i := slices.IndexFunc(table, func(parent *mountinfo.Info) bool { return parent.ID == m.Parent })
-		if i < 0 {
-			return false
-		}
-		parent := table[i]
-		covered := filepath.Join(parent.Root, strings.TrimPrefix(dir, parent.Mountpoint))
-		return m.Major == parent.Major && m.Minor == parent.Minor && m.Root == covered
+// boundToItself reports whether the visible mount at dir is a bind mount of dir onto itself.
+func boundToItself(dir string) (bool, error) {
+	m, err := mounts.Containing(dir)
+	if err != nil || m.Mountpoint != dir {
+		return false, err
 	}
-	return false
+	parents, err := mountinfo.GetMounts(func(other *mountinfo.Info) (skip, stop bool) { return other.ID != m.Parent, false })
+	if len(parents) == 0 {
+		return false, err
+	}
+
+	parent := parents[0]
+	covered := filepath.Join(parent.Root, strings.TrimPrefix(dir, parent.Mountpoint))
+	return m.Major == parent.Major && m.Minor == parent.Minor && m.Root == covered, nil
 }
 
 // mountSmall gives dir its own shared file system, so that pods which write to it cannot fill the host's /run.

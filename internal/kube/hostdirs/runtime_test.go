@@ -110,6 +110,12 @@ func TestAHiddenMountDoesNotKeepTheNamespaceDirectoryPrivate(t *testing.T) {
 	}
 }
 
+func TestAHiddenSelfBindIsNotUnmounted(t *testing.T) {
+	root := privateHost(t)
+	must(t, errors.Join(makeShared(root+NetNS, 0o755), unix.Mount("tmpfs", root+"/run", "tmpfs", 0, "")))
+	must(t, undoShared(root+NetNS, 0))
+}
+
 func TestTheMountOfIPNetnsStays(t *testing.T) {
 	root := privateHost(t)
 	r := Runtime{Root: root, Run: root + "/a", ID: "a"}

@@ -89,7 +89,8 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	return host.ClearTransient(l)
 }
 
-// RemoveRunDir deletes the run directory of a stopped cluster. If it was the host's last one, what the clusters share goes too.
+// RemoveRunDir deletes the run directory of a stopped cluster. If it was the host's last one, the shared mount points
+// /run/netns and /run/proa-cri are removed too.
 func RemoveRunDir(l layout.Layout) error {
 	if err := beneath.Remove(l.Run); err != nil { // beneath.Remove does not descend into remaining mounts
 		return err

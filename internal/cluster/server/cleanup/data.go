@@ -25,7 +25,7 @@ import (
 // unmountData unmounts everything under the pod and CSI driver directories of a data directory. Other mounts, such as
 // those in volumes, belong to the user and are left alone. It does nothing if proa never used the data directory.
 func unmountData(l layout.Layout) error {
-	if !l.Used() && !fspath.Same(filepath.Join(l.Run, "data"), l.Data) { // the link outlasts an `rm -r` of the marker
+	if !l.Used() && !fspath.Same(filepath.Join(l.Run, "data"), l.Data) { // an `rm -r` deletes the marker, but not this symlink
 		return nil
 	}
 	// First undo this cluster's mounts at the standard kubelet paths. That also removes the mounts that have propagated
