@@ -5,5 +5,5 @@
 // A restore writes a single delta, whose entries are those of the backup.
 //
 // If both directories are on one host, there is no stream: the Source applies each entry itself, and has the kernel copy
-// or clone large files (local.go).
+// or clone large files (local.go). A restore on the replica's host needs none either (direct.go).
 package delta

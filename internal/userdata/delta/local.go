@@ -49,14 +49,20 @@ const (
 func (l *local) Copy(header *tar.Header, content io.Reader) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.unchecked += max(header.Size, leastEntry); l.unchecked >= checkInterval {
-		l.unchecked = 0
-		if err := l.limit.Check(checkInterval); err != nil {
-			return err
-		}
+	if err := l.take(max(header.Size, leastEntry)); err != nil {
+		return err
 	}
 	l.Progress(header.Size)
 	return l.apply(header, content)
+}
+
+// take returns an error unless that many bytes may be written.
+func (l *local) take(size int64) error {
+	if l.unchecked += size; l.unchecked < checkInterval {
+		return l.ctx.Err()
+	}
+	l.unchecked = 0
+	return l.limit.Check(checkInterval)
 }
 
 // copyWhole has the kernel fill an empty file, and reports whether it has. A reflink is so quick that each pass can make a

@@ -25,6 +25,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/notice"
 	"github.com/proa-project/proa/internal/sys/pace"
 	"github.com/proa-project/proa/internal/userdata"
+	"github.com/proa-project/proa/internal/userdata/disk"
 )
 
 // Cluster is a running cluster whose claims get new copies.
@@ -34,6 +35,8 @@ type Cluster struct {
 	// IsOnHost reports whether Node reaches that node without a network.
 	IsOnHost func(node string) bool
 	Deliver  control.Deliver
+	// FS is where a restore writes the copies of the nodes on this host.
+	FS disk.FS
 	// Evict is like the typed client's method, but must not wait for a disruption budget, while the volumes are fenced.
 	Evict func(context.Context, *policyv1.Eviction) error
 	// Fit asks the scheduler.

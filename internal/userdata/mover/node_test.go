@@ -136,7 +136,7 @@ func (c *cluster) command() (*datatest.Process, mover.Cluster) {
 	p := c.trial.Start(c.Context(), "command")
 	client := c.client(p)
 	return p, mover.Cluster{
-		API: client, Deliver: c.deliverFrom(p),
+		API: client, Deliver: c.deliverFrom(p), FS: p.FS(),
 		Node:     func(name string) control.Transfers { return connection{p, c.nodes[name]} },
 		IsOnHost: func(string) bool { return c.network == oneHost },
 		Fit:      func(context.Context, control.FitRequest) (control.Fit, error) { return control.Fit{Known: true}, nil },

@@ -109,23 +109,30 @@ const progressInterval = 2 * time.Second
 func (o *operation) withProgress(c *newCopy, total int64, fill func() (control.TransferState, error)) (control.TransferState, error) {
 	received := o.received[c.to.Name]
 	before := received.Load()
-	ctx, stop := context.WithCancel(o.ctx)
+	stop := o.reportProgress(c, total, func() int64 { return received.Load() - before })
+	state, err := fill()
+	stop()
+	received.Store(state.Bytes)
+	return state, err
+}
+
+// reportProgress reports the number of bytes that copied returns, until stop is called.
+func (o *operation) reportProgress(c *newCopy, total int64, copied func() int64) (stop func()) {
+	ctx, cancel := context.WithCancel(o.ctx)
 	var reporter sync.WaitGroup
 	reporter.Go(func() {
 		for pace.Sleep(ctx, progressInterval) {
-			if done := received.Load() - before; total > 0 {
-				o.Notify.Stagef("%s: %s of %s copied", c.claim, bytesText(min(done, total)), bytesText(total))
+			if total > 0 {
+				o.Notify.Stagef("%s: %s of %s copied", c.claim, bytesText(min(copied(), total)), bytesText(total))
 			} else {
-				o.Notify.Stagef("%s: %s copied", c.claim, bytesText(done))
+				o.Notify.Stagef("%s: %s copied", c.claim, bytesText(copied()))
 			}
 		}
 	})
-
-	state, err := fill()
-	stop()
-	reporter.Wait()
-	received.Store(state.Bytes)
-	return state, err
+	return func() {
+		cancel()
+		reporter.Wait()
+	}
 }
 
 func bytesText(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -12,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
-	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/kube/relocation"
@@ -55,9 +53,6 @@ func (c *Incoming) Key() string { return c.claim }
 // Node returns where the claim is restored.
 func (c *Incoming) Node() string { return c.to.Name }
 
-// CrossesNetwork reports whether the claim's node is on another host.
-func (c *Incoming) CrossesNetwork() bool { return c.route != withinHost }
-
 // HasData reports whether the claim has data that the restore is to replace.
 func (c *Incoming) HasData() bool { return c.from != "" }
 
@@ -88,13 +83,6 @@ func (c Cluster) BeginRestore(ctx context.Context, options RestoreOptions) (*Res
 func (r *Restore) Close() {
 	r.end()
 	r.pods.stop()
-}
-
-// Receive passes a delta with the claim's files to its node.
-func (r *Restore) Receive(c *Incoming, delta io.Reader) error {
-	r.Notify.Stagef("Copying %s to node %s", c.claim, c.to.Name)
-	_, err := r.withProgress(&c.newCopy, 0, func() (control.TransferState, error) { return r.deliver(r.ctx, &c.newCopy, delta) })
-	return r.explain(err)
 }
 
 // Finish creates the missing claims and volumes, and gives the claims their data. The namespaces must exist.

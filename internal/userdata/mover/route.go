@@ -15,7 +15,7 @@ import (
 type route int
 
 const (
-	// withinHost means that the target reads the source's directory, or the command's socket.
+	// withinHost means that the target reads the source's directory, or that the command writes to its disk or its socket.
 	withinHost route = iota + 1
 	// direct is one TLS connection to the target's HTTPS server.
 	direct

@@ -31,7 +31,7 @@ type batch struct {
 	chunks map[restic.ID][]byte
 }
 
-// A batch is full with that many bytes or items. Two or three are in memory.
+// A batch is full with that many bytes or items. Two are in memory.
 const batchBytes, batchItems = 16 << 20, 8192
 
 // download passes a file or directory of a repository to each, as the entries of an archive below name. It downloads
@@ -72,6 +72,9 @@ type downloader struct {
 	out        chan<- batch
 	next       batch
 	links      map[linkIdentity]string // the first names
+	// buffers alternate. The reader takes a batch only when it has finished with the previous one.
+	buffers [2][]byte
+	flushed int
 }
 
 // linkIdentity is the same for the names of a file. The inode alone may have been reused while a volume was read.
@@ -163,7 +166,8 @@ func (d *downloader) flush() (err error) {
 			ids = append(ids, i.id)
 		}
 	}
-	if full.chunks, err = d.repository.Chunks(d.ctx, ids); err != nil {
+	d.flushed++
+	if full.chunks, err = d.repository.ChunksIn(d.ctx, &d.buffers[d.flushed%2], ids); err != nil {
 		return err
 	}
 

@@ -21,6 +21,7 @@ const (
 	PullVolume     TransferOp = "pull"
 	PushVolume     TransferOp = "push"
 	ReceiveVolume  TransferOp = "receive"
+	CompleteVolume TransferOp = "complete"
 	VerifyVolume   TransferOp = "verify"
 	InstallVolume  TransferOp = "install"
 	DiscardVolume  TransferOp = "discard"
@@ -45,6 +46,9 @@ type TransferState struct {
 	InUse    bool   `json:"inUse,omitempty"`
 	Identity string `json:"identity,omitempty"` // of the volume's directory, among those of all hosts
 	CanPull  bool   `json:"canPull,omitempty"`
+	// Access is the delta.Access of a copy that is staged, and Reserve the space that its writer must leave free.
+	Access  string      `json:"access,omitempty"`
+	Reserve DiskReserve `json:"reserve,omitzero"`
 	// Modified is the time of the last change to any file of a volume that is inspected.
 	Modified time.Time `json:"modified,omitzero"`
 	// Bytes is the size of a volume that is offered, or how much a session has received.
@@ -54,6 +58,13 @@ type TransferState struct {
 	Dirty    int64  `json:"dirty,omitempty"`
 	SetAside string `json:"setAside,omitempty"` // where the replaced data is
 	Error    string `json:"error,omitempty"`
+}
+
+// DiskReserve is a diskspace.Reserve.
+type DiskReserve struct {
+	Dir    string `json:"dir"`
+	Bytes  int64  `json:"bytes"`
+	Inodes int64  `json:"inodes"`
 }
 
 // Transfers is a node's side of moving and restoring volumes. Client has the same methods.

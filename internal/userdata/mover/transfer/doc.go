@@ -10,6 +10,7 @@
 //	push      source    sends them to the target's HTTPS server, which probe has reached
 //	send      source    sends them to the command
 //	receive   target    applies a delta from the command
+//	complete  target    notes that a command on its host has written and synced the whole copy itself
 //	verify    target    confirms that the copy has had a last delta and that its volume is fenced, and seals it (sealed.go)
 //	install   target    makes a sealed copy that has become the claim's the volume's directory
 //	discard   source    deletes the volume's directory, if that is a spare copy

@@ -107,6 +107,8 @@ func (n *Node) Transfer(
 		return n.fill(ctx, r, func(ctx context.Context, s *stagedCopy) (scanner.Stats, error) { return s.pull(ctx, r.Last) })
 	case control.ReceiveVolume:
 		return n.receive(ctx, r, body)
+	case control.CompleteVolume:
+		return n.complete(ctx, r)
 	case control.VerifyVolume:
 		return n.verify(ctx, c, r)
 	case control.InstallVolume:

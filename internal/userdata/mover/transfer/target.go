@@ -22,7 +22,7 @@ type stagedCopy struct {
 	request  control.TransferRequest // that has staged it
 	replica  delta.Replica
 	neighbor *delta.Source // the source, if that is on this host
-	// complete is set while the latest delta is a last one.
+	// complete is set while the latest delta is a last one, or once the command has written the copy.
 	complete bool
 	// sealed is set once the copy is verified. Nothing may change it afterwards.
 	sealed bool
@@ -57,6 +57,8 @@ func (n *Node) stage(ctx context.Context, c *running, r control.TransferRequest)
 			if len(r.Peer.Permit) >= minPermit {
 				n.permits.Store(r.Peer.Permit, staged)
 			}
+			state.Access = delta.Access(staged.replica.Dir)
+			state.Reserve = control.DiskReserve(staged.replica.Reserve)
 			staged.neighbor, err = c.openNeighbor(r)
 			state.CanPull = staged.neighbor != nil
 			return err
@@ -112,6 +114,13 @@ func (s *stagedCopy) pull(ctx context.Context, last bool) (scanner.Stats, error)
 func (n *Node) receive(ctx context.Context, r control.TransferRequest, body io.Reader) (control.TransferState, error) {
 	return n.fill(ctx, r, func(ctx context.Context, s *stagedCopy) (scanner.Stats, error) {
 		return s.replica.Apply(entry.Cancellable(ctx, body))
+	})
+}
+
+func (n *Node) complete(ctx context.Context, r control.TransferRequest) (control.TransferState, error) {
+	return n.fill(ctx, r, func(_ context.Context, s *stagedCopy) (scanner.Stats, error) {
+		s.complete = true
+		return scanner.Stats{}, nil
 	})
 }
 

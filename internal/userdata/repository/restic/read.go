@@ -49,15 +49,23 @@ func (r *Repository) decryptTo(dst []byte, b placed, part []byte, offset int64) 
 // decodeMargin is the spare capacity, in bytes, with which the decompressor takes its fast path.
 const decodeMargin = 64
 
+// room returns the capacity that decodeTo needs for a blob.
+func (b placed) room() int64 { return max(b.plainSize(), 0) + decodeMargin }
+
 // decode is like decrypt, but returns the verified plaintext.
-func (r *Repository) decode(b placed, part []byte, offset int64) (plain []byte, err error) {
+func (r *Repository) decode(b placed, part []byte, offset int64) ([]byte, error) {
+	return r.decodeTo(make([]byte, 0, b.room()), b, part, offset)
+}
+
+// decodeTo is like decode, but uses the capacity of dst, which must be empty.
+func (r *Repository) decodeTo(dst []byte, b placed, part []byte, offset int64) (plain []byte, err error) {
 	if b.Plain == 0 {
-		plain, err = r.decrypt(b, part, offset)
+		plain, err = r.decryptTo(dst, b, part, offset)
 	} else {
 		buffer := scratch.Get().(*[]byte)
 		defer scratch.Put(buffer)
 		if *buffer, err = r.decryptTo((*buffer)[:0], b, part, offset); err == nil {
-			plain, err = r.decoder.DecodeAll(*buffer, make([]byte, 0, int64(b.Plain)+decodeMargin))
+			plain, err = r.decoder.DecodeAll(*buffer, dst)
 		}
 	}
 	if err != nil || Hash(plain) != b.ID {
@@ -90,15 +98,20 @@ func (r *Repository) followingPrunes(ctx context.Context, read func() error) err
 const maxGap, maxSpan = 128 << 10, 2 << 20
 
 // Chunks returns the content of chunks. It reads those that are close together with one request.
-func (r *Repository) Chunks(ctx context.Context, ids []ID) (chunks map[ID][]byte, err error) {
+func (r *Repository) Chunks(ctx context.Context, ids []ID) (map[ID][]byte, error) {
+	return r.ChunksIn(ctx, new([]byte), ids)
+}
+
+// ChunksIn is like Chunks, but keeps the content in a buffer, which it enlarges if necessary.
+func (r *Repository) ChunksIn(ctx context.Context, buffer *[]byte, ids []ID) (chunks map[ID][]byte, err error) {
 	err = r.followingPrunes(ctx, func() (err error) {
-		chunks, err = r.readChunks(ctx, ids)
+		chunks, err = r.readChunks(ctx, buffer, ids)
 		return err
 	})
 	return chunks, err
 }
 
-func (r *Repository) readChunks(ctx context.Context, ids []ID) (map[ID][]byte, error) {
+func (r *Repository) readChunks(ctx context.Context, buffer *[]byte, ids []ID) (map[ID][]byte, error) {
 	blobs := make([]placed, len(ids))
 	for i, id := range ids {
 		var err error
@@ -111,7 +124,7 @@ func (r *Repository) readChunks(ctx context.Context, ids []ID) (map[ID][]byte, e
 	})
 	blobs = slices.Compact(blobs)
 
-	plain := make([][]byte, len(blobs))
+	plain := divide(buffer, blobs)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxRequests)
 	for first := 0; first < len(blobs); {
@@ -130,6 +143,23 @@ func (r *Repository) readChunks(ctx context.Context, ids []ID) (map[ID][]byte, e
 	return chunks, nil
 }
 
+// divide returns for each blob an empty part of the buffer, with room for it.
+func divide(buffer *[]byte, blobs []placed) [][]byte {
+	var total int64
+	for _, b := range blobs {
+		total += b.room()
+	}
+	*buffer = slices.Grow((*buffer)[:0], int(total))
+
+	parts := make([][]byte, len(blobs))
+	var at int64
+	for i, b := range blobs {
+		parts[i] = (*buffer)[at : at : at+b.room()]
+		at += b.room()
+	}
+	return parts
+}
+
 // spanLength returns how many of the sorted blobs the first request covers.
 func spanLength(blobs []placed) int {
 	for i, b := range blobs[1:] {
@@ -144,7 +174,7 @@ func (r *Repository) readSpan(ctx context.Context, blobs []placed, plain [][]byt
 	offset := int64(blobs[0].Offset)
 	part, err := r.files.Get(ctx, nameOf(packsDir, blobs[0].pack.id), offset, blobs[len(blobs)-1].end()-offset)
 	for i := 0; i < len(blobs) && err == nil; i++ {
-		plain[i], err = r.decode(blobs[i], part, offset)
+		plain[i], err = r.decodeTo(plain[i], blobs[i], part, offset)
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/userdata"
 	"github.com/proa-project/proa/internal/userdata/archive"
+	"github.com/proa-project/proa/internal/userdata/delta"
 	"github.com/proa-project/proa/internal/userdata/mover"
 )
 
@@ -58,6 +59,15 @@ func (r *restore) prepareClaim(it item, volumes map[string]userdata.Volume, info
 		r.pending[idOf(volume, info)] = &pendingClaim{Incoming: claim, hasData: claim.HasData()}
 	}
 	return nil
+}
+
+// receiverOf returns where a volume of the backup goes, or nil if no claim waits for it.
+func (r *restore) receiverOf(id archive.VolumeID) *receiver {
+	claim := r.pending[id]
+	if claim == nil {
+		return nil
+	}
+	return &receiver{open: func() (delta.Filler, error) { return r.data.Receive(claim.Incoming) }}
 }
 
 // checkRestarts rejects a restore that would undo an upgrade while its pods run. Their controllers would start the later

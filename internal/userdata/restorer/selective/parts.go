@@ -43,10 +43,10 @@ type partReader struct {
 	Summarize bool
 }
 
-// receiver reads a volume as a delta for an empty replica. That may be complete although the backup then proves corrupt.
+// receiver takes the files of a volume. Those may be complete although the backup then proves corrupt.
 type receiver struct {
-	receive        func(delta io.Reader) error
-	crossesNetwork bool
+	// open returns a Filler whose Close reports only the errors that the given failure has not caused.
+	open func() (delta.Filler, error)
 }
 
 // read checks the backup, and returns its metadata, and summaries of at least the wanted volumes that it has.
@@ -66,7 +66,7 @@ func (p partReader) read(ctx context.Context, b repository.Backup) (archive.Info
 	if err == nil {
 		err = s.passState()
 	}
-	receiverErr := s.endDelta(err)
+	receiverErr := s.endVolume(err)
 	return info, s.summaries, cmp.Or(s.stateErr, receiverErr, err)
 }
 
@@ -81,9 +81,7 @@ type partScan struct {
 
 	summaries map[archive.VolumeID]Summary
 	current   archive.VolumeID
-	delta     *delta.Writer // of the current volume, if pipe is set
-	pipe      *io.PipeWriter
-	received  chan error
+	files     delta.Filler // of the current volume, if that is wanted
 }
 
 func (s *partScan) begin(info archive.Info) error {
@@ -141,10 +139,10 @@ func (s *partScan) add(header *tar.Header, content io.Reader) (err error) {
 		return fmt.Errorf("%w: it is out of place, or of an unknown type", archive.ErrCorrupt)
 	}
 	s.count(id, header.Size, header.ModTime)
-	if s.pipe == nil {
+	if s.files == nil {
 		return nil
 	}
-	return s.delta.Add(header, content)
+	return s.files.Add(header, content)
 }
 
 func (s *partScan) count(id archive.VolumeID, size int64, modified time.Time) {
@@ -156,11 +154,11 @@ func (s *partScan) count(id archive.VolumeID, size int64, modified time.Time) {
 	s.summaries[id] = summary
 }
 
-func (s *partScan) beginVolume(id archive.VolumeID, top *tar.Header) error {
+func (s *partScan) beginVolume(id archive.VolumeID, top *tar.Header) (err error) {
 	if err := s.passState(); err != nil {
 		return err
 	}
-	if err := s.endDelta(nil); err != nil || top.Typeflag != tar.TypeDir {
+	if err := s.endVolume(nil); err != nil || top.Typeflag != tar.TypeDir {
 		return err
 	}
 	if _, isRepeated := s.summaries[id]; isRepeated || len(s.summaries) >= 10*archive.MaxVolumes {
@@ -172,42 +170,20 @@ func (s *partScan) beginVolume(id archive.VolumeID, top *tar.Header) error {
 	}
 	s.summaries[id] = Summary{}
 	s.current = id
-	if to == nil {
-		return nil
+	if to != nil {
+		s.files, err = to.open()
 	}
-
-	stream, pipe := io.Pipe()
-	received := make(chan error, 1)
-	go func() {
-		err := to.receive(stream)
-		received <- err
-		stream.CloseWithError(err)
-	}()
-	s.delta = delta.NewWriter(pipe, to.crossesNetwork)
-	s.pipe = pipe
-	s.received = received
-	return nil
+	return err
 }
 
-// endDelta ends the current delta, if there is one. It returns the receiver's error, unless that is due to failure.
-func (s *partScan) endDelta(failure error) error {
-	pipe := s.pipe
-	if pipe == nil {
+// endVolume closes the current volume, if that is wanted.
+func (s *partScan) endVolume(failure error) error {
+	files := s.files
+	if files == nil {
 		return nil
 	}
-	s.pipe = nil
-	select {
-	case err := <-s.received: // it has failed first
-		return cmp.Or(err, io.ErrClosedPipe)
-	default:
-	}
-
-	_ = s.delta.Close(failure) // a write fails only if the receiver does
-	_ = pipe.Close()
-	if err := <-s.received; failure == nil {
-		return err
-	}
-	return nil
+	s.files = nil
+	return files.Close(failure)
 }
 
 // spill copies an entry to a file without a name, which even a killed command does not leave behind.

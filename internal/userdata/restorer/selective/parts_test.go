@@ -1,7 +1,6 @@
 package selective
 
 import (
-	"io"
 	"maps"
 	"path/filepath"
 	"testing"
@@ -23,10 +22,8 @@ func TestOnlyTheWantedVolumeIsDownloaded(t *testing.T) {
 				if id != wanted {
 					return nil
 				}
-				return &receiver{receive: func(sent io.Reader) error {
-					_, err := delta.Replica{Dir: to, Progress: func(int64) {}}.Apply(sent)
-					return err
-				}}
+				replica := delta.Replica{Dir: to, Progress: func(int64) {}}
+				return &receiver{open: func() (delta.Filler, error) { return replica.Fill(t.Context()) }}
 			}
 			_, summaries, err := reader.read(t.Context(), v.Reader(backup))
 			datatest.Check(t, err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -112,12 +111,7 @@ func Restore(ctx context.Context, source repository.Backup, c Config) (_ Result,
 
 // read stages the data. It changes nothing in the cluster.
 func (r *restore) read(source repository.Backup) error {
-	reader := partReader{State: r.prepare, Receiver: func(id archive.VolumeID) *receiver {
-		if claim := r.pending[id]; claim != nil {
-			return &receiver{func(delta io.Reader) error { return r.data.Receive(claim.Incoming, delta) }, claim.CrossesNetwork()}
-		}
-		return nil
-	}}
+	reader := partReader{State: r.prepare, Receiver: r.receiverOf}
 	info, summaries, err := reader.read(r.ctx, source)
 	if err != nil {
 		return err
