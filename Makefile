@@ -184,7 +184,7 @@ bin/kind/%/kind: | setup
 	$(MAKE) -C $@.source build VERSION=$*
 	mv $@.source/bin $@ && rm -r $@.source
 
-# PAGE=docs/reference/benchmarks.md writes the results there, and drops those of other commits. ONLY=pods,memory measures a part.
+# PAGE=docs/internals/benchmarks.md writes the results there, and drops those of other commits. ONLY=pods,memory measures a part.
 # ONLY=density runs 500 pods on this host.
 # ONLY=scale compares with upstream's control plane on simulated nodes, and ONLY=workloads times proa alone there; NODES=n and PODS=n set the size.
 # ONLY=driver compares `proa up --driver docker` with a plain start of the container.

@@ -14,7 +14,7 @@ metadata:
   name: why
 spec:
   version: $version
-  homepage: $home/blob/main/docs/guides/kubectl-why.md
+  homepage: $home/blob/main/docs/guides/why.md
   shortDescription: Explain what is wrong, grouped by root cause
   description: |
     Follows failing workloads, Services and Ingresses to their root cause, and

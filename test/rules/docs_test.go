@@ -20,8 +20,8 @@ var (
 	heading   = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	// punctuation is what GitHub drops from a heading to make its anchor.
 	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
-	// pagePath matches a path in the manual, but not the same inside a URL.
-	pagePath = regexp.MustCompile(`(?:^|[^\w/.-]|\.\./)(docs/[\w/-]+(?:\.\w+)*(?:#[\w-]+)?)`)
+	// pagePath matches a path in the manual, but inside a URL only if that is proa's repository.
+	pagePath = regexp.MustCompile(`(?:^|[^\w/.-]|\.\./|(?:/proa|\$home)/blob/main/)(docs/[\w/-]+(?:\.\w+)*(?:#[\w-]+)?)`)
 )
 
 func TestLinksAndPathsToTheDocsResolve(t *testing.T) {
@@ -50,14 +50,15 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, err := fs.Glob(docs, "*/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range pages {
-		if path.Dir(page) != "adr" && !strings.Contains(string(index), "("+page+")") {
+	err = fs.WalkDir(docs, ".", func(page string, _ fs.DirEntry, err error) error {
+		isPage := path.Ext(page) == ".md" && page != "README.md" && path.Dir(page) != "adr"
+		if isPage && !strings.Contains(string(index), "("+page+")") {
 			t.Errorf("docs/README.md does not link to %s", page)
 		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

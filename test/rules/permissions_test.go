@@ -30,5 +30,5 @@ func TestTheManualListsTheAdditionalPermissions(t *testing.T) {
 			items = append(items, item)
 		}
 	}
-	doctest.Check(t, "docs/reference/security.md", strings.Join(items, ""), *update)
+	doctest.Check(t, "docs/internals/minor-differences.md", "### Additional permissions", strings.Join(items, ""), *update)
 }

@@ -12,7 +12,7 @@ import (
 // of a path means that the differences page explains its absence. test/cmd/conformance/lists checks that the lists are complete.
 func TestUpstreamFeaturesAreImplementedOrDocumented(t *testing.T) {
 	var page []byte
-	for _, name := range []string{"reference/differences.md", "reference/minor-differences.md"} {
+	for _, name := range []string{"reference/differences.md", "internals/minor-differences.md"} {
 		text, err := os.ReadFile(filepath.Join("../../docs", name))
 		if err != nil {
 			t.Fatal(err)

@@ -41,7 +41,7 @@ func (f *format) Set(text string) error {
 	return nil
 }
 
-// report is the JSON shape for all targets; see docs/guides/kubectl-why.md. Fields may be added, but never changed.
+// report is the JSON shape for all targets; see docs/guides/why.md. Fields may be added, but never changed.
 type report struct {
 	OK         bool                `json:"ok"`
 	Object     finding.Ref         `json:"object,omitzero"`

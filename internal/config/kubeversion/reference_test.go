@@ -27,7 +27,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 	for _, f := range Facts(Beta) {
 		fmt.Fprintf(&page, "| `%s` | `%s` | %s |\n", path.Dir(f.Subject), path.Base(f.Subject), versionsWhere(f.ExistsIn))
 	}
-	doctest.Check(t, "docs/reference/kubernetes-versions.md", page.String(), *update)
+	doctest.Check(t, "docs/reference/gates.md", "# Feature gates and kind's keys", page.String(), *update)
 }
 
 // versionsThatSwitch returns the versions that accept a value for the gate which is not their default.

@@ -121,7 +121,7 @@ func comparison() string {
 }
 
 func TestManualIsUpToDate(t *testing.T) {
-	const path = "../../../docs/reference/clusters.md"
+	const path = "../../../docs/internals/placements.md"
 	part := regexp.MustCompile(`(?m)^\| with \|.*\n(\|.*\n)*\n(\d+\. .*\n)*`)
 	text, err := os.ReadFile(path)
 	if err == nil && *update {

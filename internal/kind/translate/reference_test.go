@@ -26,7 +26,7 @@ var sections = []struct{ scope, heading string }{
 	{"kubelet", "Flags of the kubelet"},
 	{"etcd", "Flags of etcd"},
 	{"extraEnvs", "Environment variables"},
-	{"feature-gates", "Feature gates"},
+	{"feature-gates", "Feature gates in patches"},
 	{"Pod", "Patches of the components' pods"},
 	{"containerd", "containerd's keys"},
 	{"containerd/tables", "containerd's tables"},
@@ -55,7 +55,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 	for name := range unlisted {
 		t.Errorf("the scope %s needs a heading in sections", name)
 	}
-	doctest.Check(t, "docs/reference/kind-configuration.md", strings.Join(tables, "\n"), *update)
+	doctest.Check(t, "docs/reference/gates.md", "## Keys of the patches", strings.Join(tables, "\n"), *update)
 }
 
 func tableOf(s scope) string {

@@ -84,7 +84,8 @@ func Override(c *kubelet.KubeletConfiguration, text string) error {
 			return fmt.Errorf("the field %q limits a cgroup of the whole host: remove it, or set it in kubelet.yaml", name)
 		}
 		if !slices.Contains(supportedFields, name) {
-			return fmt.Errorf("the field %.60q is not supported: remove it, or use one that the manual's page \"Node settings\" lists", name)
+			return fmt.Errorf("the field %.60q is not supported: remove it, or use one that "+
+				"the manual's page \"Configuration files\" lists", name)
 		}
 	}
 	raw, err := yaml.YAMLToJSON([]byte(text))

@@ -18,7 +18,7 @@ const (
 	// nodeAnnotation names the server that hosts the registry. A ConfigMap without it describes an external registry.
 	nodeAnnotation = "proa.dev/registry-node"
 
-	helpURL = "https://github.com/proa-project/proa/blob/main/docs/guides/development.md"
+	helpURL = "https://github.com/proa-project/proa/blob/main/docs/guides/images.md"
 )
 
 // announcement is the registry's location, as published in the local-registry-hosting ConfigMap.

@@ -15,9 +15,9 @@ const (
 	end   = "\n<!-- end of the generated part -->\n"
 )
 
-// Check fails the test if the generated part of a page, whose path starts at the checkout's root, is not want.
-// With update, it rewrites that part instead.
-func Check(t *testing.T, page, want string, update bool) {
+// Check fails the test if the first generated part after a page's heading is not want. With update, it rewrites that
+// part instead. The page's path starts at the checkout's root, and heading is a whole line.
+func Check(t *testing.T, page, heading, want string, update bool) {
 	t.Helper()
 	root, err := checkout.Root()
 	if err != nil {
@@ -29,11 +29,13 @@ func Check(t *testing.T, page, want string, update bool) {
 		t.Fatal(err)
 	}
 
-	before, rest, _ := strings.Cut(string(text), begin)
+	above, section, _ := strings.Cut(string(text), heading+"\n")
+	intro, rest, _ := strings.Cut(section, begin)
+	before := above + heading + "\n" + intro
 	got, after, found := strings.Cut(rest, end)
 	switch {
 	case !found:
-		t.Fatalf("%s has no part between %q and %q", page, begin, end)
+		t.Fatalf("%s has no part between %q and %q after %q", page, begin, end, heading)
 	case update:
 		if err := os.WriteFile(path, []byte(before+begin+want+end+after), 0o644); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,8 @@ const (
 	observeMethod                 = "Two clusters, with `--observe=true` and `--observe=false`, run in their own network namespaces and are loaded in turn for 0.2 s. The overhead is the\n" +
 		"median loss of throughput in 144 such pairs, from four sets of clusters. The margin is half the width of its 95 % confidence interval.\n" +
 		"Half of the DNS queries fail, and the connections pass a Service and a NetworkPolicy. \"Traced\" is the time\n" +
-		"[after a container's start](limits.md#diagnosis), when a tracepoint slows every system call, including those of the load generator."
+		"[after a container's start](../reference/limits.md#diagnosis), when a tracepoint slows every system call, " +
+		"including those of the load generator."
 )
 
 // observeCase is a load, and the percentage of its throughput that was lost in each pair of runs.

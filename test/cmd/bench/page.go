@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// The results in docs/reference/benchmarks.md are between these markers.
+// The results in docs/internals/benchmarks.md are between these markers.
 const (
 	beginMark = "<!-- written by make bench -->\n"
 	endMark   = "\n<!-- end of what make bench wrote -->"

@@ -9,7 +9,7 @@ import (
 )
 
 func TestThePageHasOneCommit(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/reference/benchmarks.md")
+	manual, err := os.ReadFile("../../../docs/internals/benchmarks.md")
 	path := filepath.Join(t.TempDir(), "page.md")
 	if err := errors.Join(err, os.WriteFile(path, manual, 0o644)); err != nil {
 		t.Fatal(err)

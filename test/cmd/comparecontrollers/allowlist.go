@@ -30,7 +30,7 @@ type allowlist []*allowance
 func loadAllowlist(path, manual string) (allowlist, error) {
 	data, err := os.ReadFile(path)
 	main, errMain := os.ReadFile(filepath.Join(manual, "reference", "differences.md"))
-	minor, errMinor := os.ReadFile(filepath.Join(manual, "reference", "minor-differences.md"))
+	minor, errMinor := os.ReadFile(filepath.Join(manual, "internals", "minor-differences.md"))
 	if err := errors.Join(err, errMain, errMinor); err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@
 //	registry the images, for pods that ask to pull them
 //	suite    the list of tests, and the run of one of them
 //	record   the result of each test, kept on disk so that an interrupted run can resume
-//	report   records as text, as JUnit and as the summary in docs/reference/conformance.md
+//	report   records as text, as JUnit and as the summary in docs/internals/conformance.md
 //
 // It is a separate module because only it may require k8s.io/kubernetes, which the product must never import. The
 // staging modules, which k8s.io/kubernetes replaces by directories that are not published, are replaced by the

@@ -179,7 +179,7 @@ func (c config) publish(r report.Report, results *record.Run) error {
 		return err
 	}
 	if c.selection == (suite.Selection{}) && !c.node && c.minor == "" {
-		if err := r.Insert(filepath.Join(c.root, "docs", "reference", "conformance.md")); err != nil {
+		if err := r.Insert(filepath.Join(c.root, "docs", "internals", "conformance.md")); err != nil {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ spec:
     volumeMounts: [{name: log, mountPath: /log}]
 `
 
-// dockerImage runs the commands of docs/getting-started/docker.md with Docker on cgroup v2.
+// dockerImage runs the commands of docs/guides/docker.md with Docker on cgroup v2.
 func dockerImage(s *session) error {
 	if s.imageArchive == "" {
 		fmt.Println("skipped: container image checks require -image")

@@ -12,7 +12,7 @@ import (
 )
 
 // sources selects all files but those that suites write as their output.
-var sources = []string{"--", ".", ":!docs/reference/conformance.md", ":!test/cmd/comparecontrollers/testdata"}
+var sources = []string{"--", ".", ":!docs/internals/conformance.md", ":!test/cmd/comparecontrollers/testdata"}
 
 // code identifies what is under test.
 type code struct {

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 
 // Each target of this Makefile logs its name, and runs the script .cache/NAME if that exists.
 const repository = `
-git init -q . && mkdir -p .cache docs/reference && echo .cache >.gitignore
+git init -q . && mkdir -p .cache docs/internals && echo .cache >.gitignore
 printf 'a b c:\n\t@printf $@ >>.cache/ran; [ ! -f .cache/$@ ] || sh .cache/$@\n' >Makefile
 git add . && git commit -qm first`
 
@@ -59,7 +59,7 @@ func TestOnlyAPassOnTheSameCodeIsSkipped(t *testing.T) {
 	expect(t, "a", "", false, "RUN changes", "RUN=one")
 	expect(t, "a", "", false, "ARGS changes", "ARGS=-upstream")
 	expect(t, "a b c", "abc", false, `b +\| failed +\| [0-9a-f]{8} \| \w+s`, "MAKEFLAGS=i")
-	shell(t, "echo 'touch docs/reference/conformance.md' >.cache/b")
+	shell(t, "echo 'touch docs/internals/conformance.md' >.cache/b")
 	expect(t, "a b c", "b", true, `b +\| passed at attempt 2`)
 	expect(t, "a b c", "", true, "")
 	for _, change := range []string{

@@ -11,7 +11,11 @@ import (
 	"github.com/proa-project/proa/test/lib/suite"
 )
 
-const runbook = "docs/guides/runbook.md"
+// The runbook is the part of this page below runbookHeading.
+const (
+	runbook        = "docs/guides/high-availability.md"
+	runbookHeading = "\n## Runbook\n"
+)
 
 // Situations sets up the state that each runbook section assumes, by heading. A section without an entry starts on a
 // healthy cluster.
@@ -49,8 +53,13 @@ func ReadRunbook(t *testing.T) (all []Section) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, procedures, found := strings.Cut(string(page), runbookHeading)
+	if !found {
+		t.Fatalf("%s has no heading %q", runbook, runbookHeading)
+	}
+
 	inBlock := false
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(procedures) {
 		line = strings.TrimSpace(line)
 		switch m := prompt.FindStringSubmatch(line); {
 		case strings.HasPrefix(line, "```"):

@@ -33,7 +33,7 @@ func (r Report) Insert(path string) error {
 	return os.WriteFile(path, []byte(out.String()), 0o644)
 }
 
-// Markdown is the summary for docs/reference/conformance.md.
+// Markdown is the summary for docs/internals/conformance.md.
 func (r Report) Markdown(w io.Writer) error {
 	t := r.Tally()
 	fmt.Fprintf(w, "**%d of %d pass.** proa %s, suite of Kubernetes %s; %s. Total test time: %.0f min.\n\n",
