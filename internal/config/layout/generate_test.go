@@ -44,7 +44,7 @@ func TestGeneratedFilesAreUpToDate(t *testing.T) {
 	}
 	script := fmt.Sprintf("magic='%s'\npurging='%s'\nentries='%s'\n", markerMagic, strings.TrimSpace(markerPurge), strings.Join(patterns, " "))
 	script += fmt.Sprintf("inputs='%s'\n%s", strings.Join(inputs, " "), mixed)
-	expectPart(t, "docs/reference/host.md", `(?m)^\| path \| contents .*\n(\|.*\n)*`, table)
+	expectPart(t, "docs/reference/host.md", `(?m)^\| path \| contents \| written by .*\n(\|.*\n)*`, table)
 	expectPart(t, "packaging/postremove.sh", `(?m)^magic=.*\n(\w+='.*\n)*`, script)
 }
 
