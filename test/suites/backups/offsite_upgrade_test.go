@@ -64,18 +64,16 @@ func TestBackupsAcrossReleases(t *testing.T) {
 	o.Must(server, "proa restore "+prefixURL+" --list", released.Last)
 	restores(today, prefixURL)
 
-	// The agent still sends its volumes whole.
+	// The agent still runs the previous release.
 	mixed := another()
 	if mixed.Repository == "" || len(mixed.Problems) > 0 {
 		t.Fatalf("got %+v, want a good backup with a repository", mixed)
 	}
 	restores(today, prefixURL)
 
-	// The old release rejects that backup, but writes and restores its own.
+	// The previous release restores that backup, and writes and restores its own.
+	restores(old, prefixURL)
 	install(old, server)
-	o.Erase(spare)
-	o.Check(spare.Install(old))
-	o.Rejected(spare, "proa restore "+mixed.Last+" --s3-config s3.yaml --identity key.txt", "Nothing was changed")
 	another()
 	restores(old, prefixURL)
 

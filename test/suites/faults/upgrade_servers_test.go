@@ -18,6 +18,7 @@ import (
 // of Kubernetes. No workload rolls, and there is no outage: every write of a client that tries each server once succeeds.
 func TestUpgradeOfThreeServers(t *testing.T) {
 	s := site.New(t, suite.PreviousBinary())
+	s.Must(s.Servers[0], "proa up --kubernetes-version "+(kubeversion.Latest-1).String()) // so that there is a version to raise
 	s.Create()
 	s.Verify()
 	m1 := s.Servers[0]
