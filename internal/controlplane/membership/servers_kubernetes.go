@@ -59,11 +59,20 @@ func (s StoredKubernetes) Replace(ctx context.Context, kv clientv3.KV, next kube
 	return nil
 }
 
-// CheckKubernetes returns an error if a live server serves another API than this one.
+// CheckKubernetes returns an error if a live server serves another API than this one, or is too old to run next to it.
+//
+// Neither may prevent a start: after all servers were down, the entry of the last one expires only once there is a quorum.
 func (r *Registry) CheckKubernetes() error {
 	alive, _ := r.Servers()
 	for _, s := range alive {
-		if s.Node != r.own.Node && s.Kubernetes.Version != "" && !reflect.DeepEqual(s.Kubernetes, r.own.Kubernetes) {
+		if s.Node == r.own.Node {
+			continue
+		}
+		if s.LatestKubernetes == 0 {
+			return fmt.Errorf("the server %s runs a build of proa that cannot be mixed with this one: "+
+				"upgrade all hosts to build 280acc12 first", s.Node)
+		}
+		if !reflect.DeepEqual(s.Kubernetes, r.own.Kubernetes) {
 			return fmt.Errorf("the Kubernetes version or gates differ from those of %s (%s): run `proa restart` on each server that has the earlier ones", s.Node, s.Kubernetes.Version)
 		}
 	}

@@ -46,3 +46,25 @@ func TestVersionOfEarlierReleases(t *testing.T) {
 		t.Errorf("a server's own entry from before its upgrade: %v", err)
 	}
 }
+
+func TestOtherServersMustBeRecentAndServeTheSameAPI(t *testing.T) {
+	api := kubeversion.Selection{Version: "1.37"}
+	for name, test := range map[string]struct {
+		entry Server
+		want  string // in the error
+	}{
+		"the previous release":         {Server{Node: "b", Kubernetes: api, LatestKubernetes: 38}, ""},
+		"an older build":               {Server{Node: "b", Kubernetes: api}, "to build 280acc12"},
+		"a build without versions":     {Server{Node: "b"}, "to build 280acc12"},
+		"this server before a restart": {Server{Node: "a"}, ""},
+		"another version": {
+			Server{Node: "b", Kubernetes: kubeversion.Selection{Version: "1.36"}, LatestKubernetes: 38}, "those of b (1.36)",
+		},
+	} {
+		r := &Registry{own: Server{Node: "a", Kubernetes: api}, servers: map[string]Server{"entry": test.entry}}
+		err := r.CheckKubernetes()
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: got the error %v, want %q", name, err, test.want)
+		}
+	}
+}
