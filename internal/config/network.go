@@ -10,8 +10,6 @@ import (
 type Network struct {
 	PodMTU            int  `json:"podMTU,omitempty"` // 0 means derived from the host's MTU
 	RequireEncryption bool `json:"requireEncryption,omitempty"`
-	// StrictEncryption is set in new clusters. It has no effect, but keeps build 90c1b20a from sending plaintext after a rollback.
-	StrictEncryption bool `json:"strictEncryption,omitempty"`
 	// PrivateLoadBalancers is set in new clusters. Earlier releases lack it, and served load balancers publicly.
 	PrivateLoadBalancers bool `json:"privateLoadBalancers,omitempty"`
 	LeaveFirewalls       bool `json:"leaveFirewalls,omitempty"`

@@ -37,7 +37,6 @@ func (c Cluster) Propagated() settings.Values {
 
 // newCluster returns the Recorded settings of a cluster that is created without flags.
 func newCluster() (c Cluster) {
-	c.Network.StrictEncryption = true
 	for _, s := range settings.All() {
 		if s.Reset != "" {
 			c.write(s, []string{s.Reset})

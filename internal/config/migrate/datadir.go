@@ -56,6 +56,3 @@ func ClusterWithoutID(kubeconfig string) bool {
 
 // SharedRanges reports whether a cluster is a copy that still has its template's ranges, given those fields of cluster.json.
 func SharedRanges(template string, ownRanges bool) bool { return template != "" && !ownRanges }
-
-// PrivateHelper gives an unchanged helper binary the mode that it has today.
-func PrivateHelper(path string, mode os.FileMode) error { return os.Chmod(path, mode) }

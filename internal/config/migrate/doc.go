@@ -7,7 +7,6 @@
 //	UnlistedUsers      kept no list of trusted users                      layout
 //	ClusterWithoutID   recorded no cluster ID in cluster.json             config
 //	SharedRanges       gave a copy the address ranges of its template     template
-//	PrivateHelper      made the helper binaries executable only by root   binaries
 //	UncheckedFlags     saved numbers and addresses that are now rejected  persist
 //	UnsavedFlags       kept flags only in the arguments and the unit      lifecycle
 //	StaleSolitary      did not clear the marker when a peer joined        etcd

@@ -209,10 +209,7 @@ func TestRenewalsAreRareAndOnlyWrittenOnesCount(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			first := start(ctx, t, client, "first", always(Several))
 			time.Sleep(time.Millisecond)
-			// The second server has the timing of earlier releases, which wrote every renewal.
-			earlier := Several
-			earlier.Renew = 0
-			second := start(ctx, t, client, "second", always(earlier))
+			second := start(ctx, t, client, "second", always(Several))
 
 			time.Sleep(time.Minute + failAfter)
 			if n := writes.Load(); n > 60 || first.terms.Load() != 1 || second.terms.Load() != 0 {

@@ -166,7 +166,7 @@ func (s secrets) scrubber() func(string) string {
 	}
 	known := strings.NewReplacer(pairs...)
 	return func(text string) string {
-		text = withoutQuotations(text) // the server may be of an earlier release
+		text = withoutQuotations(text) // a log may have the lines of an earlier release
 		// Search for the patterns in the original text, not in the masked copy. If a known secret is a word such as
 		// "password", masking removes the very keyword that a pattern looks for.
 		masked := []byte(known.Replace(text))

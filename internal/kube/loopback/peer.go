@@ -56,7 +56,7 @@ func PeerUID(c net.Conn) (int, error) {
 func findPeer(socket SocketFunc, client, server netip.AddrPort) (peer, error) {
 	fd, err := socket(unix.AF_NETLINK, unix.SOCK_RAW)
 	if err != nil {
-		return peer{}, fmt.Errorf("open a sock_diag socket (after an upgrade, a rootless cluster needs `proa down` and `proa up`): %w", err)
+		return peer{}, fmt.Errorf("open a sock_diag socket: %w", err)
 	}
 	defer unix.Close(fd)
 	request, err := binary.Append(nil, binary.NativeEndian, newDiagRequest(client, server))

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// InternalIP is the annotation with a node's setting of --internal-ip. Nodes of earlier releases and kubelets lack it.
+	// InternalIP is the annotation with a node's setting of --internal-ip. Kubelets lack it.
 	InternalIP = "proa.dev/internal-ip"
 	// InternalIPAuto and InternalIPPodCIDR are its values.
 	InternalIPAuto, InternalIPPodCIDR = "auto", "pod-cidr"

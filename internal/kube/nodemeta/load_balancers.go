@@ -30,8 +30,8 @@ func Scope(public bool) string {
 }
 
 // PublicLoadBalancers reports whether the built-in load balancers serve other hosts. One private server makes them
-// private, so the result never depends on which server leads. If no server has announced its setting, as those of earlier
-// releases do not, it returns fallback.
+// private, so the result never depends on which server leads. Until a server has announced its setting, it returns
+// fallback.
 func PublicLoadBalancers(nodes []*v1.Node, fallback bool) bool {
 	public := fallback
 	for _, n := range nodes {

@@ -21,12 +21,8 @@ const (
 // host's main address is in MachineAddress and is not repeated here.
 const TunnelSources = "proa.dev/tunnel-sources"
 
-const (
-	// StrictEncryption is an annotation that is always "true". Without it, a node of build 90c1b20a may send plaintext.
-	StrictEncryption = "proa.dev/strict-encryption"
-	// NoWireGuard is the annotation that is "true" if the node's kernel lacks WireGuard.
-	NoWireGuard = "proa.dev/no-wireguard"
-)
+// NoWireGuard is the annotation that is "true" if the node's kernel lacks WireGuard.
+const NoWireGuard = "proa.dev/no-wireguard"
 
 // PeerAnnotations returns the annotations by which other nodes reach a node.
 func PeerAnnotations() []string {

@@ -148,7 +148,6 @@ func (n *Network) Annotations(podRange PodRange) map[string]string {
 	if n.cfg.Cluster.Network.RequireEncryption {
 		annotations[nodemeta.PodEncryption] = nodemeta.EncryptionRequired
 	}
-	annotations[nodemeta.StrictEncryption] = "true"
 	if !n.cfg.Agent {
 		annotations[nodemeta.LoadBalancers] = nodemeta.Scope(n.cfg.Cluster.PublicLoadBalancers())
 	}

@@ -504,7 +504,7 @@ func TestRemoveComparesTheWholeClusterID(t *testing.T) {
 		if err != nil || old.Attrs().Alias != nodeLinkName(id) {
 			t.Fatalf("%+v, %v", old, err)
 		}
-		if err := netlink.LinkSetAlias(old, ""); err != nil { // as an older release left it
+		if err := netlink.LinkSetAlias(old, ""); err != nil { // as a kill before the alias is set leaves it
 			t.Fatal(err)
 		}
 	}

@@ -371,7 +371,7 @@ var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
 // withHostAddresses returns the addresses at which this node serves a load balancer whose status names the node's address.
 // The controller lists the host's addresses in the same cases. They are not read from the status, where other nodes can
-// put any address, and where they are missing until the leading server has been upgraded.
+// put any address.
 func (c *compiler) withHostAddresses(named netip.Addr, p *v1.ServicePort) []netip.Addr {
 	if usesNodeAddresses(c.service) && c.node.publishes(p.Protocol, p.Port) {
 		return append(c.inFamily(c.node.HostAddresses), named)

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
-	"github.com/proa-project/proa/internal/config/migrate"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
@@ -32,11 +31,9 @@ func extract(payload fs.FS, l layout.Layout) (string, error) {
 		}
 		path := filepath.Join(dir, name)
 		if have, _ := os.ReadFile(path); bytes.Equal(have, want) {
-			err = migrate.PrivateHelper(path, binaryMode)
-		} else {
-			err = atomicfile.Write(path, want, binaryMode)
+			continue
 		}
-		if err != nil {
+		if err := atomicfile.Write(path, want, binaryMode); err != nil {
 			return "", err
 		}
 	}

@@ -1,6 +1,7 @@
 package binaries
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -62,7 +63,7 @@ func TestOtherUsersCanExecutePause(t *testing.T) {
 		if info, err := os.Stat(pause); err != nil || info.Mode().Perm() != 0o755 {
 			t.Errorf("%s: got %v, %v", file, info, err)
 		}
-		if err := os.Chmod(pause, 0o700); err != nil {
+		if err := errors.Join(os.WriteFile(pause, []byte("earlier"), 0o700), os.Chmod(pause, 0o700)); err != nil {
 			t.Fatal(err)
 		}
 	}

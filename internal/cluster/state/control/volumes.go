@@ -12,7 +12,7 @@ import (
 
 // HandleVolumes adds POST /volumes[?selective=true|?check=true] to mux. The write callback streams an archive of the
 // node's volumes; if it fails, the client receives a truncated archive. The method is POST so that read-only RBAC access
-// to nodes/proxy does not expose volume data. The body is as for POST /backup; earlier releases ignore it.
+// to nodes/proxy does not expose volume data. The body is as for POST /backup.
 func HandleVolumes(mux *http.ServeMux, write func(ctx context.Context, w io.Writer, selective bool, known io.Reader) error) {
 	mux.HandleFunc("POST /volumes", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/zstd")

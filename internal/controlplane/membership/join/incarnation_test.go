@@ -22,7 +22,7 @@ func TestANodeNeverReturnsToAnEarlierIncarnation(t *testing.T) {
 		admitted bool
 	}{
 		{ServerHeader(0, 0), true}, {ServerHeader(7, 0), true}, {ServerHeader(0, 0), false},
-		{nil, true}, // an older release
+		{nil, true}, // a response without the header
 		{ServerHeader(7, 0), true}, {ServerHeader(9, 0), true}, {ServerHeader(7, 0), false},
 	} {
 		s := openServers(dir, "a:1") // as after a restart

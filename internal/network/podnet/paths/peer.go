@@ -80,7 +80,7 @@ type search struct {
 func (s *search) update(p Peer) {
 	if p.Published != s.Published {
 		s.due = time.Time{}
-		if s.missed >= patience { // the peer may have moved, and run a release that does not respond
+		if s.missed >= patience { // the peer may have moved to where only WireGuard gets through
 			s.To, s.From = netip.AddrPort{}, netip.Addr{}
 		}
 	}

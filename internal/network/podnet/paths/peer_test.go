@@ -133,7 +133,7 @@ func TestATunnelIsBlockedAlthoughTheHostResponds(t *testing.T) {
 		}
 	}
 	probe(s, time.Minute, public)
-	expect("with a peer of an earlier release", false)
+	expect("with a peer that does not test the tunnel", false)
 
 	s.Tested = true
 	probe(s, time.Minute, inside, public)
