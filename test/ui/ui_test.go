@@ -156,7 +156,7 @@ func (p page) filter(text string) {
 
 // startBrowser returns the first window of a browser that runs until the test ends.
 func startBrowser(t *testing.T) page {
-	// A session has its own share of the CPUs, so a browser that draws 5,000 pods does not starve the other.
+	// A session has its own share of the CPUs, so a browser that draws 2,100 pods does not starve the other.
 	ownSession := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} }
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.StartTimeout(patience), chromedp.ModifyCmdFunc(ownSession))
 	allocator, stop := chromedp.NewExecAllocator(t.Context(), options...)
@@ -254,24 +254,24 @@ func TestPage(t *testing.T) {
 	t.Run("ranking", func(t *testing.T) { checkRanking(page{t, ctx}) })
 	t.Run("a proposal", func(t *testing.T) { checkProposal(page{t, ctx}) })
 	t.Run("nodes that share a host", func(t *testing.T) { checkTotalUsage(page{t, ctx}) })
-	t.Run("5000 pods", func(t *testing.T) {
+	t.Run("more pods than a page or a batch holds", func(t *testing.T) {
 		p := page{t, ctx}
-		createPods(t, cluster, 5000)
+		createPods(t, cluster, 2100)
 		p.filter("")
-		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5004'")
+		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '2104'")
 		p.see("document.querySelectorAll('[aria-label=Pods] .rows .row').length < 100")
 		p.nextDiagnosis()
 		p.see(`/^\d problems need attention$/.test(document.querySelector("h1").textContent)`) // gated pods do not count
 
 		// Back returns to a row that is not among the first.
-		const farLink = `document.querySelector('[aria-label=Pods] [aria-rowindex="5004"] a')`
+		const farLink = `document.querySelector('[aria-label=Pods] [aria-rowindex="2104"] a')`
 		p.see("(scrollTo(0, document.documentElement.scrollHeight), " + farLink + ")")
 		far := evaluate[string](p, "(a => (a.focus(), a.click(), a.getAttribute('href')))("+farLink+")")
 		p.see("!document.querySelector('[aria-label=Pods]')")
 		evaluate[bool](p, "history.back(), true")
 		p.seeFocus(far)
 
-		p.do(chromedp.SendKeys(chromedp.CSS("#filter"), "many-4999"))
+		p.do(chromedp.SendKeys(chromedp.CSS("#filter"), "many-2099"))
 		p.see("document.querySelector('[aria-label=Pods]').getAttribute('aria-rowcount') === '2'")
 	})
 }
