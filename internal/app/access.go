@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
@@ -11,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/app/adapter"
 	"github.com/proa-project/proa/internal/cluster/access/userconfig"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/auth"
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership"
 	"github.com/proa-project/proa/internal/controlplane/pki"
@@ -39,6 +41,7 @@ func (s *system) maintainAccess(ctx context.Context, components *errgroup.Group)
 		return err
 	}
 	api.Handle(pki.TrustPath, creds)
+	api.Handle(auth.RecipientsPath, http.HandlerFunc(s.serveRecipients))
 	renewUsers := func(ctx context.Context, all bool) error {
 		return userconfig.Renew(ctx, userconfig.TargetOf(s.config), all)
 	}

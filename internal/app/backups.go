@@ -99,10 +99,11 @@ func (s *system) offsiteBackups() schedule.Schedule {
 		Local:   schedule.Local{Dir: s.layout.Snapshots(), Reserve: s.backups().Reserve},
 		Started: s.began, Now: wallclock.System.Now, Log: s.log,
 		Key: func() (*age.HybridIdentity, error) {
-			return s.controlPlane.backupKey.Load(etcd.BackupKey(s.layout.Etcd()))
+			return s.controlPlane.backupKey.Renew(etcd.BackupKey(s.layout.Etcd()), s.retirements)
 		},
+		EarlierKeys:  s.controlPlane.backupKey.Earlier,
 		Predecessors: etcd.Predecessors(s.layout.Etcd()),
-		Retirements:  func() int { return len(s.controlPlane.credentials.get().Keyring().RetiredTokenKeys) },
+		Retirements:  s.retirements,
 		Ready:        func() bool { return s.checkReady() == nil && !s.controlPlane.settings.get().Changing() },
 	}
 	schedule.Settings.S3Config = s.config.S3File()

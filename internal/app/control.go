@@ -23,6 +23,7 @@ import (
 	"github.com/proa-project/proa/internal/userdata"
 	"github.com/proa-project/proa/internal/userdata/archive"
 	"github.com/proa-project/proa/internal/userdata/archiver"
+	"github.com/proa-project/proa/internal/userdata/collector"
 )
 
 var errStarting = errors.New("the cluster is still starting: try again when `proa status` reports ready")
@@ -45,6 +46,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandleLocalNodes(mux, s.localNodes)
 	control.HandleResume(mux, s.safeMode.Resume)
 	control.HandleBackup(mux, s.backups())
+	control.HandleBackupKeys(mux, s.backupKeys)
 	control.HandleTransfers(mux, &s.transfers)
 	control.HandleAccess(mux, s.syncCredentials, s.rotateKeys)
 	control.HandleServers(mux, s.serverSettings, func(ctx context.Context) error {
@@ -178,6 +180,13 @@ func (s *system) backups() archiver.Live {
 		Encryption: func(ctx context.Context) ([]byte, error) { return s.controlPlane.api.get().CheckedEncryption(ctx) },
 		Servers:    func() []string { return join.Servers(s.layout.Node()) },
 		Database:   func() (archiver.Database, error) { return s.controlPlane.etcd.get().Snapshot() },
+		Recipients: s.snapshotRecipients,
+		HostPaths: func(ctx context.Context) []archive.Record {
+			if k := s.node.kubelet.get(); k != nil {
+				return collector.HostPathsOnAgent(k.Backups.KnownPods(ctx))
+			}
+			return nil
+		},
 		Pods: func() archiver.Pods {
 			if k := s.node.kubelet.get(); k != nil {
 				return k.Backups

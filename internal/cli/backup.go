@@ -54,6 +54,12 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if err != nil {
 		return err
 	}
+	if len(opts.Recipients) == 0 && !settings.IsBucket(path) {
+		if recipients, err = defaultRecipients(ctx, l); err != nil {
+			return err
+		}
+	}
+
 	began := time.Now()
 	var records []archive.Record
 	write := func(w io.Writer) (err error) {
@@ -92,6 +98,9 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if access.API == nil {
 		fmt.Fprintln(progress, "This is an agent, so the file has only its volumes. Back up the cluster's state on a server.")
 	}
+	if len(opts.Recipients) == 0 && len(recipients) > 0 {
+		fmt.Fprintln(progress, "The backup is encrypted for the cluster's --backup-recipients. Restore it with --identity.")
+	}
 	if filearg.IsStream(path) {
 		out, path = progress, "The backup"
 	}
@@ -122,8 +131,8 @@ func writeBackupTo(
 	return size, err
 }
 
-// writeBackupFile is like archive.File.Write, but warns if it has replaced a backup, and never replaces one that predates
-// the cluster in its data directory.
+// writeBackupFile is like archive.File.Write, but warns if it has replaced or kept a backup, and never replaces one that
+// predates the cluster in its data directory.
 func writeBackupFile(
 	warnings io.Writer, l layout.Layout, path string, reserve diskspace.Reserve, write func(io.Writer) error, recipients ...age.Recipient,
 ) (int64, error) {
@@ -131,8 +140,15 @@ func writeBackupFile(
 		return 0, fmt.Errorf("%s predates the cluster: specify another file", path)
 	}
 	old, statErr := os.Stat(path)
-	size, err := archive.File{Path: path, Reserve: reserve, Recipients: recipients}.Write(write)
-	if err == nil && statErr == nil && old.Size() > 0 {
+	var isKept bool
+	file := archive.File{Path: path, Reserve: reserve, Recipients: recipients, Index: archive.Index(l.BackupIndex())}
+	file.Kept = func(name, reason string) {
+		isKept = true
+		fmt.Fprintf(warnings, "Warning: the earlier backup is kept as %s, because %s. Delete it once you do not need it.\n", name, reason)
+	}
+
+	size, err := file.Write(write)
+	if err == nil && !isKept && statErr == nil && old.Size() > 0 {
 		fmt.Fprintf(warnings, "Warning: replaced the existing backup %s, written at %s\n", path, old.ModTime().Format(time.DateTime))
 	}
 	return size, err

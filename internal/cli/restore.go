@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/diskspace"
 	"github.com/proa-project/proa/internal/sys/filearg"
+	"github.com/proa-project/proa/internal/userdata/archive"
 	"github.com/proa-project/proa/internal/userdata/restorer"
 	"github.com/proa-project/proa/internal/userdata/schedule"
 	"github.com/proa-project/proa/internal/userdata/snapshot"
@@ -101,9 +102,13 @@ func findFile(opts command.RestoreOptions, name string, c *restorer.Config) (err
 		return err
 	}
 	c.Identity = opts.Identity
-	if !filearg.IsStream(c.File) {
-		c.Repositories = schedule.OpenDirectory(filepath.Dir(c.File), diskspace.Reserve{}).Repository
+	if filearg.IsStream(c.File) {
+		return nil
 	}
+	if keys := c.Layout.SnapshotKeys(); c.Identity == "" && archive.Opens(keys, c.File) {
+		c.Identity = keys
+	}
+	c.Repositories = schedule.OpenDirectory(filepath.Dir(c.File), diskspace.Reserve{}).Repository
 	return nil
 }
 

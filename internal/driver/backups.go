@@ -1,9 +1,12 @@
 package driver
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +15,10 @@ import (
 	"strings"
 
 	"github.com/proa-project/proa/internal/cluster/handle"
+	"github.com/proa-project/proa/internal/cluster/handle/link"
 	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/keptfile"
 	"github.com/proa-project/proa/internal/sys/trust"
 )
 
@@ -95,4 +101,40 @@ func isRestoredFrom(entry, file string, withVolumes bool) bool {
 	}
 	isListed := strings.HasPrefix(entry, backupPrefix) || strings.HasPrefix(entry, takeoverPrefix)
 	return isListed || withVolumes && strings.HasPrefix(entry, repositoryPrefix)
+}
+
+// downloadKept keeps the earlier backup at a local path, if the command has kept its copy in the container.
+func (s *session) downloadKept(ctx context.Context, remote, local string) error {
+	old, err := os.Stat(local)
+	if err != nil {
+		return fspath.IgnoreNotExist(err)
+	}
+	kept := keptfile.Name(remote, old) // the copy has the same modification time
+	var exists bool
+	if err := s.Call(ctx, link.OpExists, kept, &exists); err != nil || !exists {
+		return err
+	}
+
+	name, isKept := keptfile.Find(local, old, func(name string, found fs.FileInfo) bool {
+		return found.Mode().IsRegular() && found.Size() == old.Size() && s.haveSameStart(name, local)
+	})
+	if isKept {
+		return nil
+	}
+	return s.Download(ctx, kept, name)
+}
+
+// haveSameStart tells two backups apart: each begins with its time, or with a random key.
+func (s *session) haveSameStart(a, b string) bool {
+	start := func(path string) []byte {
+		f, err := s.Mounts.Open(path)
+		if err != nil {
+			return nil
+		}
+		defer f.Close()
+		data, _ := io.ReadAll(io.LimitReader(f, 4096))
+		return data
+	}
+	first := start(a)
+	return len(first) > 0 && bytes.Equal(first, start(b))
 }

@@ -132,6 +132,9 @@ func (s *session) runAndDownload(ctx context.Context, command link.Command, in i
 	}
 
 	for remote, local := range files {
+		if err := s.downloadKept(ctx, remote, local); err != nil {
+			return fmt.Errorf("%s was not replaced, because it could not be kept: %w", local, err)
+		}
 		if err := s.Download(ctx, remote, local); err != nil {
 			return fmt.Errorf("%s was not written: %w", local, err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/handle"
 	"github.com/proa-project/proa/internal/cluster/handle/link"
+	"github.com/proa-project/proa/internal/sys/keptfile"
 )
 
 // echoSession returns a session in which every command prints its arguments, and then its input.
@@ -77,6 +78,7 @@ func TestAFailedCommandDeliversOnlyTheFileThatItHasReported(t *testing.T) {
 		check(t, os.WriteFile(local, []byte("old"), 0o600))
 		var out bytes.Buffer
 		handlers := map[link.Op]link.Handler{link.OpRun: respond(report, 1), link.OpGet: respond("new", 0)}
+		handlers[link.OpExists] = link.FileHandlers()[link.OpExists]
 		s := sessionWith(t, Client{Out: &out, Err: io.Discard}, handlers)
 
 		err := s.runAndDownload(t.Context(), s.cluster.command("backup"), nil, map[string]string{"remote": local})
@@ -87,6 +89,33 @@ func TestAFailedCommandDeliversOnlyTheFileThatItHasReported(t *testing.T) {
 		check(t, err)
 		if string(got) != want {
 			t.Errorf("after the report %q, the file has %q, want %q", report, got, want)
+		}
+	}
+}
+
+func TestABackupThatTheContainerHasKeptIsKeptHere(t *testing.T) {
+	dir, scratch := newHome(t), t.TempDir()
+	local, remote := filepath.Join(dir, "backup"), filepath.Join(scratch, "backup")
+	check(t, os.WriteFile(local, []byte("old"), 0o600))
+	old, err := os.Stat(local)
+	check(t, err)
+	check(t, os.WriteFile(keptfile.Name(local, old), []byte("any"), 0o600))
+
+	handlers := link.FileHandlers()
+	handlers[link.OpRun] = func(context.Context, []byte, ssh.Channel) (any, error) {
+		copied, err := os.Stat(remote)
+		if err != nil {
+			return 1, err
+		}
+		return 0, errors.Join(os.Rename(remote, keptfile.Name(remote, copied)), os.WriteFile(remote, []byte("new"), 0o600))
+	}
+	s := sessionWith(t, Client{Out: io.Discard, Err: io.Discard}, handlers)
+	check(t, s.Upload(t.Context(), local, remote))
+	check(t, s.runAndDownload(t.Context(), s.cluster.command("backup"), nil, map[string]string{remote: local}))
+
+	for file, want := range map[string]string{local: "new", keptfile.Name(local, old): "any", keptfile.Name(local, old) + "-2": "old"} {
+		if got, err := os.ReadFile(file); string(got) != want {
+			t.Errorf("%s has %q (%v), want %q", file, got, err, want)
 		}
 	}
 }

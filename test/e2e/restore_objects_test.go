@@ -68,7 +68,7 @@ func TestRestoreOfADeletedNamespaceFromScheduledBackups(t *testing.T) {
 
 	// The latest backup is from after the deletion, and another Service has taken the port.
 	dir, file := t.TempDir(), t.TempDir()+"/backup"
-	s.proa("backup", file)
+	s.proa("backup", file, "--recipients", "none")
 	s.proa("up", "--backup-to", dir, "--backup-recipients", "none", "--backup-interval", "5s", "--backup-keep", "1000")
 	last := fixture.AwaitScheduledBackup(s.Session, "").Last
 	s.Contains(s.proa("restore", dir, "--contents"), "wiki/data", "2.9 MiB")

@@ -161,8 +161,9 @@ func (t *Tree) keysRetire() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retire",
 		Short: "Stop trusting the old keys",
-		Long: `Stop trusting the old keys, and revoke the join tokens from before the rotation. This
-cannot be undone. The command is rejected while something is known to need the old keys.`,
+		Long: `Stop trusting the old keys, revoke the join tokens from before the rotation, and replace
+the servers' keys for backups. This cannot be undone. The command is rejected while
+something is known to need the old keys.`,
 		Example:     "  proa keys retire",
 		Annotations: Declare(Changes),
 		Args:        cobra.NoArgs,

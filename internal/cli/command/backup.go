@@ -22,9 +22,12 @@ func (t *Tree) backup() *cobra.Command {
 		Long: `Back up the running cluster's state, keys and settings, and all nodes' local-path
 volumes, to a file, and verify the file. On an agent, save only that node's volumes.
 A pod that is writing is frozen briefly. The command fails if a volume cannot be
-saved consistently, and never replaces a backup with a worse one.
+saved consistently, and never replaces a backup with a worse one. If the earlier file
+may have the only copy of a volume, as of a deleted claim, it is kept as FILE.kept-TIME.
 
-The file has the cluster's private keys and Secrets, so only its owner can read it.
+The file has the cluster's private keys and Secrets, so only its owner can read it. It is
+encrypted for the cluster's --backup-recipients. Without those, the command needs
+--recipients if the file would have other credentials, such as those of a bucket.
 Use - to write it to standard output, and "proa restore" to restore it.
 
 A backup in S3-compatible storage is encrypted, gets a new name below the prefix, and
@@ -46,7 +49,7 @@ chooses its backups by itself. Run --take-over once it has replaced the original
 	cmd.Flags().BoolVar(&opts.AllowPartial, "allow-partial", false,
 		"warn instead of failing if a volume is unreachable or cannot be saved consistently")
 	cmd.Flags().StringSliceVar(&opts.Recipients, "recipients", nil,
-		"age public keys to encrypt the backup for, or none for clear text (default for a bucket: the cluster's --backup-recipients)")
+		"age public keys to encrypt the backup for, or none for clear text (default: the cluster's --backup-recipients)")
 	cmd.Flags().BoolVar(&opts.TakeOver, "take-over", false,
 		"write no backup, but make a restore from the bucket or directory choose this cluster's backups")
 	addS3Flag(cmd, &opts.S3Config)

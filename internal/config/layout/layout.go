@@ -194,6 +194,12 @@ func (l Layout) ServerLog() string     { return filepath.Join(l.Data, "log", "pr
 func (l Layout) AuditLog() string      { return filepath.Join(l.Data, "log", "audit.log") }
 func (l Layout) KeeperLog() string     { return filepath.Join(l.Data, "log", "keeper.log") }
 
+// Backups has what this host needs for its encrypted backups, and is in none of them. BackupIndex lists the contents of
+// such files, and SnapshotKeys opens the host's snapshots.
+func (l Layout) Backups() string      { return filepath.Join(l.Node(), "backups") }
+func (l Layout) BackupIndex() string  { return filepath.Join(l.Backups(), "index") }
+func (l Layout) SnapshotKeys() string { return filepath.Join(l.Backups(), "snapshot.keys") }
+
 // Transient is the directory for state that lives as long as Run, but whose size depends on pods. It is on disk, because
 // Run shares a small tmpfs with the whole host. It has one subdirectory per kind of state, and no mounts.
 func (l Layout) Transient() string { return filepath.Join(l.Node(), "transient") }

@@ -452,7 +452,7 @@ func backupSettings(s *Settings) []Setting {
 		Help: "include all nodes' local-path volumes in off-site backups",
 	}, {
 		Name: "backup-recipients", Scope: ClusterScope, value: separated(&s.Backup.Recipients, recipient), Traits: Portable | Protected,
-		Help: "age public keys to encrypt off-site backups for, or none for clear text; --backup-to requires it",
+		Help: "age public keys to encrypt all backups and snapshots for, or none to upload clear text; --backup-to requires it",
 	}, {
 		// The credentials stay out of etcd, because they can read backups, which have the keys that protect its contents.
 		Name: "s3-config", Scope: HostScope, value: one(&s.Backup.S3Config, file), Traits: Protected,

@@ -17,6 +17,9 @@ import (
 // secretsPerRead bounds the memory of CheckedEncryption. A Secret has up to 1 MiB.
 const secretsPerRead = 100
 
+// Encryption returns the EncryptionConfiguration that the server runs with, or nil.
+func (s *Server) Encryption() []byte { return s.encryption }
+
 // CheckedEncryption returns the EncryptionConfiguration that the server runs with, whatever has become of its file, or nil
 // if it has none. It fails if a stored Secret needs other keys, as after another server has got new ones first. It works
 // without a quorum.

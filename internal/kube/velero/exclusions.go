@@ -9,7 +9,9 @@ import (
 	"unicode"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/proa-project/proa/internal/kube/pods"
@@ -23,6 +25,23 @@ const (
 // ExcludeCommand returns the command that excludes a PersistentVolume from backups.
 func ExcludeCommand(volume string) string {
 	return "kubectl label pv " + volume + " " + excludeLabel + "=true"
+}
+
+// ExcludesVolume reports whether a pod's own volume is excluded by the pod, its workload, or the workload's template.
+func ExcludesVolume(volume string, objects ...metav1.Object) bool {
+	return slices.ContainsFunc(objects, func(o metav1.Object) bool {
+		return o.GetLabels()[excludeLabel] == "true" || slices.Contains(listedIn(o, excludesAnnotation), volume)
+	})
+}
+
+// ExcludeAnnotation returns the annotation, as KEY=VALUE, with which an object excludes more of its pods' volumes.
+func ExcludeAnnotation(o metav1.Object, volumes []string) string {
+	// Users paste the result into a shell, so it repeats only what can be the name of a volume.
+	all := slices.DeleteFunc(slices.Concat(listedIn(o, excludesAnnotation), volumes), func(name string) bool {
+		return len(validation.IsDNS1123Label(name)) > 0
+	})
+	slices.Sort(all)
+	return excludesAnnotation + "=" + strings.Join(slices.Compact(all), ",")
 }
 
 // Exclusions returns the excluded volumes, each with the reason. A volume that several pods share is excluded by
@@ -70,6 +89,6 @@ func Exclusions(all []*v1.Pod, claims []*v1.PersistentVolumeClaim, volumes []*v1
 }
 
 // listedIn returns the names of volumes in one of a pod's annotations.
-func listedIn(pod *v1.Pod, annotation string) []string {
-	return strings.FieldsFunc(pod.Annotations[annotation], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+func listedIn(pod metav1.Object, annotation string) []string {
+	return strings.FieldsFunc(pod.GetAnnotations()[annotation], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }

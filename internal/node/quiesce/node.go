@@ -113,8 +113,8 @@ func (n *Node) untilStop(ctx context.Context) (_ context.Context, release func()
 // syncTimeout is how long after its start a node waits for its pods. One that cannot reach a server never learns them.
 const syncTimeout = 30 * time.Second
 
-// knownPods returns the pods, whose hooks and exclusions a backup right after a start would otherwise miss.
-func (n *Node) knownPods(ctx context.Context) []*v1.Pod {
+// KnownPods returns the pods, whose hooks and exclusions a backup right after a start would otherwise miss.
+func (n *Node) KnownPods(ctx context.Context) []*v1.Pod {
 	for !n.cfg.PodsKnown() && ctx.Err() == nil {
 		if time.Since(n.started) > syncTimeout {
 			n.cfg.Log.Warn("Backing up volumes without the hooks and exclusions of pods that are not known yet")
@@ -133,7 +133,7 @@ func (n *Node) Groups(volumes []string) ([][]string, error) {
 
 // Exclusions returns the excluded volumes, each with the reason.
 func (n *Node) Exclusions() map[string]string {
-	pods := n.knownPods(n.stopping)
+	pods := n.KnownPods(n.stopping)
 	claims, _ := n.cfg.Claims.List(labels.Everything()) // listers do not fail
 	volumes, _ := n.cfg.Volumes.List(labels.Everything())
 	return velero.Exclusions(pods, claims, volumes)
@@ -168,7 +168,7 @@ func (n *Node) runPreHooks(ctx context.Context, volumes []string) (failure error
 	}
 	uids := usersOf(volumes, users)
 
-	for _, pod := range n.knownPods(ctx) {
+	for _, pod := range n.KnownPods(ctx) {
 		if !slices.Contains(uids, pod.UID) || ctx.Err() != nil {
 			continue
 		}

@@ -88,3 +88,14 @@ func Encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) erro
 	}
 	return encrypted.Close()
 }
+
+// Opens reports whether a file is encrypted for one of the keys in identityFile.
+func Opens(identityFile, file string) bool {
+	f, err := trust.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = Decrypt(f, identityFile)
+	return err == nil
+}

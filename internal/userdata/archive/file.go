@@ -27,11 +27,15 @@ type File struct {
 	Reserve diskspace.Reserve
 	// Recipients, if there are any, encrypt the file. Its content is checked before that.
 	Recipients []age.Recipient
-	FS         disk.FS
+	// Index tells the contents of an encrypted file at Path, and learns those of the new one.
+	Index Index
+	// Kept, if set, receives the new name of an earlier backup that may have the only copy of a volume, and the reason.
+	Kept func(path, reason string)
+	FS   disk.FS
 }
 
 // Write writes a backup, reads it back to check it, and returns its size. It replaces an existing backup once the new one is
-// complete, unless that is worse.
+// complete, by the rule in replace.go.
 func (f File) Write(write func(io.Writer) error) (int64, error) {
 	if err := checkTarget(f.Path); err != nil {
 		return 0, err
@@ -55,7 +59,7 @@ func (f File) replace(write func(io.Writer) error) (size int64, _ error) {
 	defer func() { _ = f.FS.Remove(file.Name()) }() // fails after the rename, which is fine
 
 	written := &readBack{file: file, guarded: f.Reserve.Guard(file, file)}
-	info, err := checkWhile(func(toCheck io.Writer) error {
+	fresh, err := checkWhile(func(toCheck io.Writer) error {
 		if len(f.Recipients) == 0 {
 			written.to = toCheck
 			return write(written)
@@ -70,10 +74,15 @@ func (f File) replace(write func(io.Writer) error) (size int64, _ error) {
 	if err := f.FS.Do("sync", file.Name(), file.Sync); err != nil {
 		return 0, err
 	}
-	if err := checkNotWorse(f.Path, info); err != nil {
-		return 0, err
+	var indexed string
+	if len(f.Recipients) > 0 {
+		indexed = f.Index.note(file.Name(), fresh)
 	}
-	return written.size, f.FS.Rename(file.Name(), f.Path)
+	err = f.install(file.Name(), fresh)
+	if err != nil && indexed != "" && fspath.Exists(file.Name()) {
+		_ = os.Remove(indexed) // otherwise it expires
+	}
+	return written.size, err
 }
 
 // readBack appends to a file, and passes on what the file then has.
@@ -119,10 +128,7 @@ func checkReplaceable(path string) error {
 		return err
 	}
 	defer f.Close()
-	switch _, err := ReadInfo(f); {
-	case errors.Is(err, ErrEncrypted):
-		return fmt.Errorf("backup: %s is encrypted, so it may be better than the new backup: remove it, or specify another file", path)
-	case err != nil:
+	if _, err := ReadInfo(f); err != nil && !errors.Is(err, ErrEncrypted) {
 		return fmt.Errorf("backup: %s exists and is not a backup: remove it, or specify another file", path)
 	}
 	return nil

@@ -3,6 +3,7 @@ package archive
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -91,7 +92,7 @@ func FlagsIn(path string) (settings.Values, error) {
 	return info.Flags, err
 }
 
-// PeekInfo returns the metadata of the backup at path, if it can be read.
+// PeekInfo returns the metadata of the backup at path, if it can be read. Of an encrypted snapshot, that is its label.
 func PeekInfo(path string) Info {
 	if stat, err := os.Stat(path); err != nil || !stat.Mode().IsRegular() {
 		return Info{}
@@ -101,6 +102,9 @@ func PeekInfo(path string) Info {
 		return Info{}
 	}
 	defer f.Close()
-	info, _ := ReadInfo(f) // a restore reports the corruption
+	info, err := ReadInfo(f) // a restore reports the corruption
+	if errors.Is(err, ErrEncrypted) {
+		return readLabel(io.NewSectionReader(f, 0, maxInfo))
+	}
 	return info
 }

@@ -28,8 +28,9 @@ const (
 	Ignored VolumeState = "ignored"
 )
 
-// Record is a backup's record of one PersistentVolume.
+// Record is a backup's record of one PersistentVolume, or of a path that pods write through their own hostPath volumes.
 type Record struct {
+	// Volume is the name of the PersistentVolume, or the absolute path.
 	Volume string `json:"volume"`
 	// Namespace and Name identify the volume's claim. They are empty if it has none, and in a backup of an agent.
 	Namespace string      `json:"namespace,omitempty"`
@@ -39,6 +40,8 @@ type Record struct {
 	Reason    string      `json:"reason,omitempty"` // why the state is not Consistent
 	// Unsupported is set for a Missing volume that no backup can have. It makes no backup worse than another.
 	Unsupported bool `json:"unsupported,omitempty"`
+	// Ephemeral is set if the claim is deleted with its pod, so that no backup is kept for it.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 	// Paused is how long the volume's pods were frozen.
 	Paused time.Duration `json:"paused,omitempty"`
 }

@@ -35,13 +35,13 @@ func WriteChecked(w io.Writer, write func(io.Writer) error, recipients ...age.Re
 	})
 }
 
-// checkWhile checks the backup that write produces, concurrently, and returns its metadata.
-func checkWhile(write func(toCheck io.Writer) error) (info Info, err error) {
+// checkWhile checks the backup that write produces, concurrently, and returns its contents.
+func checkWhile(write func(toCheck io.Writer) error) (found contents, err error) {
 	toCheck, pipe := io.Pipe()
 	checked := make(chan error, 1)
 	go func() {
 		var err error
-		info, err = Check(toCheck)
+		found, err = readContents(toCheck)
 		_, _ = io.Copy(io.Discard, toCheck) // let write finish: its error explains a truncated backup
 		checked <- err
 	}()
@@ -49,7 +49,7 @@ func checkWhile(write func(toCheck io.Writer) error) (info Info, err error) {
 	err = write(pipe)
 	_ = pipe.Close()
 	checkErr := <-checked
-	return info, cmp.Or(err, checkErr)
+	return found, cmp.Or(err, checkErr)
 }
 
 // delayingWriter passes on everything but the last withheld bytes.

@@ -202,8 +202,7 @@ func TestEncryptedBackupIsReadOrCalledEncrypted(t *testing.T) {
 
 	_, checkErr := archive.Check(bytes.NewReader(encrypted))
 	_, decryptErr := archive.Decrypt(bytes.NewReader(encrypted), "")
-	_, replaceErr := archive.File{Path: file}.Write(emptyBackup(t))
-	for _, err := range []error{checkErr, decryptErr, replaceErr} {
+	for _, err := range []error{checkErr, decryptErr} {
 		if err == nil || errors.Is(err, archive.ErrCorrupt) || !strings.Contains(err.Error(), "is encrypted") {
 			t.Errorf("got %v, want an error that calls the backup encrypted", err)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"filippo.io/age"
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config"
@@ -38,6 +39,10 @@ type Live struct {
 	Template func() archive.Template
 	// Pods returns nil until the node runs.
 	Pods func() Pods
+	// HostPaths, if set, returns an agent's records of its pods' hostPath volumes. On a server, package collector adds them.
+	HostPaths func(context.Context) []archive.Record
+	// Recipients, if set, returns whom the snapshot with that Info.Sequence is encrypted for.
+	Recipients func(sequence int64) ([]age.Recipient, error)
 }
 
 // Write writes a backup of the cluster to w.
@@ -57,7 +62,13 @@ func (s Live) WriteSelective(ctx context.Context, w io.Writer, request io.Reader
 func (s Live) write(ctx context.Context, w io.Writer, encode archive.Encoding, volumes, imageArchives bool, options VolumeOptions) error {
 	switch {
 	case s.Cluster.Server != "" && volumes:
-		return encode(w, func(w *archive.Writer) error { return newArchiver(ctx, w, options).node(s.Layout, s.info()) })
+		return encode(w, func(w *archive.Writer) error {
+			err := newArchiver(ctx, w, options).node(s.Layout, s.info())
+			if options.Selective && s.HostPaths != nil {
+				w.Records = append(w.Records, s.HostPaths(ctx)...)
+			}
+			return err
+		})
 	case s.Cluster.Server != "":
 		return fmt.Errorf("this host is an agent of the cluster at %s, and has only volumes: run `proa backup` on a server",
 			s.Cluster.Server)
@@ -136,9 +147,14 @@ func (s Live) WriteVolumes(ctx context.Context, w io.Writer, selective bool, req
 func (s Live) Schedule(interval time.Duration, health *snapshot.Health, log *slog.Logger) snapshot.Schedule {
 	return snapshot.Schedule{
 		Dir: s.Layout.Snapshots(), Interval: interval, Foreign: s.Layout.Predates, Health: health, Now: time.Now, Log: log,
-		Write: func(ctx context.Context, path string) error {
+		Write: func(ctx context.Context, path string) (err error) {
 			file := archive.File{Path: path, Reserve: s.Reserve()}
-			_, err := file.Write(func(w io.Writer) error { return s.Write(ctx, w, false, false) })
+			if s.Recipients != nil {
+				if file.Recipients, err = s.Recipients(snapshot.NextSequence(s.Layout.Snapshots())); err != nil {
+					return err
+				}
+			}
+			_, err = file.Write(func(w io.Writer) error { return s.Write(ctx, w, false, false) })
 			return err
 		},
 	}

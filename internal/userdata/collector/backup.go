@@ -67,6 +67,13 @@ func (b clusterBackup) write(ctx context.Context, w io.Writer) ([]archive.Record
 		return nil, fmt.Errorf("list the claims: %w", err)
 	}
 
+	workloads, err := listWorkloads(ctx, b.API, pods.Items)
+	hostPaths := hostPathRecords(workloads, adviseOnServer)
+	if err != nil { // it must not prevent a backup of the rest
+		unknown := archive.Record{State: archive.Missing, Unsupported: true, Reason: "the hostPath volumes of some workloads: " + err.Error()}
+		hostPaths = append(hostPaths, unknown)
+	}
+
 	volumes := userdata.Classify(objects, nodes.Items)
 	sources, unreachable := b.probe(ctx, volumes)
 	s := situation{
@@ -88,7 +95,8 @@ func (b clusterBackup) write(ctx context.Context, w io.Writer) ([]archive.Record
 	return b.merge(ctx, w, sources, func(saved []archive.Record) ([]archive.Record, error) {
 		s.volumes = b.remaining(ctx, s.volumes, saved)
 		records := s.records(saved)
-		return b.check(append(records, ignoredAnnotations(pods.Items, records)...))
+		markEphemeral(records, claims.Items)
+		return b.check(slices.Concat(records, hostPaths, ignoredAnnotations(pods.Items, records)))
 	})
 }
 

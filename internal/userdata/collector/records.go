@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proa-project/proa/internal/kube/velero"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -97,7 +98,19 @@ func (s situation) whyAbsent(v userdata.Volume) (archive.VolumeState, string) {
 	return archive.Missing, "its directory is missing"
 }
 
-// maxIgnored limits the records of annotations, of which each replica of a workload has the same.
+// markEphemeral marks the records of generic ephemeral volumes, whose claims their pods own.
+func markEphemeral(records []archive.Record, claims []v1.PersistentVolumeClaim) {
+	ephemeral := map[string]bool{}
+	for i := range claims {
+		owner := metav1.GetControllerOfNoCopy(&claims[i])
+		ephemeral[claims[i].Namespace+"/"+claims[i].Name] = owner != nil && owner.APIVersion == "v1" && owner.Kind == "Pod"
+	}
+	for i, c := range records {
+		records[i].Ephemeral = ephemeral[c.Namespace+"/"+c.Name]
+	}
+}
+
+// maxIgnored limits the records of annotations, and those of hostPath volumes, of which each pod may have some.
 const maxIgnored = 1000
 
 // ignoredAnnotations returns a record for each of Velero's annotations that a backup with these records does not follow.

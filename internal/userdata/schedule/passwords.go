@@ -10,12 +10,15 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/pace"
 	"github.com/proa-project/proa/internal/userdata/archive"
 )
@@ -24,31 +27,59 @@ import (
 // them encrypted for a key of each server, which is in no backup.
 
 // ServerKey is the private key of a server. The zero value is ready for use.
-type ServerKey struct{ mu sync.Mutex }
+type ServerKey struct {
+	mu      sync.Mutex
+	earlier []age.Identity
+}
 
-// Load returns the key in a file. It replaces one that is missing or corrupt.
+// Load is Renew for a cluster that has never retired its keys.
 func (k *ServerKey) Load(path string) (*age.HybridIdentity, error) {
+	return k.Renew(path, func() int { return 0 })
+}
+
+// Renew returns the key in a file, and replaces it whenever the cluster has retired its keys. The file repeats the first
+// of the archive.HostKeys next to it, for releases that know only one key. So a crash between the two writes loses none.
+func (k *ServerKey) Renew(path string, retirements func() int) (*age.HybridIdentity, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if key, err := age.ParseHybridIdentity(string(text)); err == nil {
-		return key, nil
-	}
 
-	key, err := age.GenerateHybridIdentity()
+	history := path + "s"
+	if first, err := age.ParseHybridIdentity(string(text)); err == nil && !fspath.Exists(history) {
+		if err := atomicfile.Write(history, []byte(archive.HostKeyText(first, 0)), 0o600); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := archive.HostKeys(history, retirements())
 	if err != nil {
 		return nil, err
 	}
-	return key, atomicfile.Write(path, []byte(key.String()), 0o600)
+
+	k.earlier = nil
+	for _, key := range keys[1:] {
+		k.earlier = append(k.earlier, key)
+	}
+	if string(text) == keys[0].String() {
+		return keys[0], nil
+	}
+	return keys[0], atomicfile.Write(path, []byte(keys[0].String()), 0o600)
+}
+
+// Earlier returns the keys that Renew has replaced. They open the passwords until the leader has encrypted those again.
+func (k *ServerKey) Earlier() []age.Identity {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.earlier
 }
 
 // publicKeys begins the keys under which servers publish their publicKey.
 const publicKeys = recordKey + "/servers/"
 
-// publicKey counts until the cluster is restored or retires its keys. That shuts out the servers that have left.
+// publicKey counts until the cluster is restored, and for new repositories until it retires its keys.
+// That shuts out the servers that have left.
 type publicKey struct {
 	Origin      Origin `json:"origin"`
 	Retirements int    `json:"retirements"`
@@ -84,8 +115,8 @@ func (s Schedule) publish(ctx context.Context, retirements int) error {
 	return err
 }
 
-// serverRecipients returns the public keys of this server and of the enrolled ones, sorted.
-func (s Schedule) serverRecipients(ctx context.Context) ([]string, error) {
+// enrolled returns the keys that the servers of this incarnation have published, and this server's.
+func (s Schedule) enrolled(ctx context.Context, retirements int) ([]publicKey, error) {
 	own, err := s.Key()
 	if err != nil {
 		return nil, err
@@ -95,36 +126,47 @@ func (s Schedule) serverRecipients(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 
-	all := []string{own.Recipient().String()}
+	all := []publicKey{{s.Origin, retirements, own.Recipient().String()}}
 	for _, kv := range response.Kvs {
 		var key publicKey
-		isCurrent := json.Unmarshal(kv.Value, &key) == nil && key.Origin == s.Origin && key.Retirements == s.Retirements()
-		if _, err := age.ParseHybridRecipient(key.Recipient); err == nil && isCurrent {
-			all = append(all, key.Recipient)
+		isOurs := json.Unmarshal(kv.Value, &key) == nil && key.Origin == s.Origin
+		if _, err := age.ParseHybridRecipient(key.Recipient); err == nil && isOurs {
+			all = append(all, key)
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
+	return all, nil
 }
 
 // seal encrypts the passwords that this server knows for all servers, and reports whether that has changed any.
+//
+// A password is for the keys that were not yet retired when its repository began. So a leaked key opens no later repository,
+// and a server that has yet to publish its new key can still prune the earlier ones if the leader fails.
 func (r *repositories) seal(ctx context.Context) (changed bool, _ error) {
 	if !slices.ContainsFunc(r.all, (*knownRepository).isReadable) {
 		return false, nil
 	}
-	keys, err := r.serverRecipients(ctx)
-	if err != nil {
-		return false, err
-	}
-	recipients, err := ParseRecipients(keys)
+	retirements := r.Retirements() // before the key is read, which then is at least as recent
+	enrolled, err := r.enrolled(ctx, retirements)
 	if err != nil {
 		return false, err
 	}
 
-	servers := digest(fmt.Sprint(keys))
 	for _, each := range r.all {
+		began := retirements
+		if number, _, isSealed := strings.Cut(each.SealedFor, "/"); isSealed {
+			if n, err := strconv.Atoi(number); err == nil {
+				began = min(n, retirements)
+			}
+		}
+		keys := keysSince(enrolled, began)
+		servers := fmt.Sprint(began, "/", digest(fmt.Sprint(keys)))
 		if !each.isReadable() || each.SealedFor == servers {
 			continue
+		}
+
+		recipients, err := ParseRecipients(keys)
+		if err != nil {
+			return false, err
 		}
 		if each.Sealed, err = each.encryptPassword(recipients); err != nil {
 			return false, err
@@ -133,6 +175,17 @@ func (r *repositories) seal(ctx context.Context) (changed bool, _ error) {
 		changed = true
 	}
 	return changed, nil
+}
+
+// keysSince returns the sorted keys that were published after that many retirements.
+func keysSince(all []publicKey, retirements int) (keys []string) {
+	for _, key := range all {
+		if key.Retirements >= retirements {
+			keys = append(keys, key.Recipient)
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 func (r *knownRepository) encryptPassword(recipients []age.Recipient) ([]byte, error) {
@@ -151,7 +204,11 @@ func (s Schedule) unseal(all []*knownRepository) error {
 		if err != nil {
 			return err
 		}
-		if plain, err := age.Decrypt(bytes.NewReader(each.Sealed), key); err == nil {
+		keys := []age.Identity{key}
+		if s.EarlierKeys != nil {
+			keys = append(keys, s.EarlierKeys()...)
+		}
+		if plain, err := age.Decrypt(bytes.NewReader(each.Sealed), keys...); err == nil {
 			_, _ = fmt.Fscanln(plain, &each.password) // age releases no unverified data
 		}
 	}

@@ -51,6 +51,8 @@ type Schedule struct {
 	Local    Local
 	// Key returns this server's key; see ServerKey.
 	Key func() (*age.HybridIdentity, error)
+	// EarlierKeys, if set, returns the keys that Key has replaced.
+	EarlierKeys func() []age.Identity
 	// Predecessors are the incarnations that this one has replaced on this host.
 	Predecessors []int64
 	// Ready is false while the server is starting, and while the servers change their settings.

@@ -104,7 +104,7 @@ func TestTemplates(t *testing.T) {
 	base.Ready("web")
 	base.Ended("done")
 	file := filepath.Join(t.TempDir(), "base.tar.zst")
-	_, err := base.Cluster.Proa(t.Context(), "backup", "--volumes", file)
+	_, err := base.Cluster.Proa(t.Context(), "backup", "--volumes", file, "--recipients", "none")
 	base.Check(err)
 
 	t.Run("running", func(t *testing.T) { testCopyOfRunning(t, base) })

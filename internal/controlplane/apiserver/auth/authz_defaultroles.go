@@ -184,7 +184,11 @@ var defaultRoles = []defaultRole{
 		read + ` | networking.k8s.io | servicecidrs networkpolicies`,
 		read + ` | "" | persistentvolumes persistentvolumeclaims`,
 		read + ` | storage.k8s.io | storageclasses`}},
-	{"proa:node", "", []string{`impersonate | "" | users | ` + nodeServices, `get | ` + pki.TrustPath, `get head | ` + ImageRegistryPath + `*`}},
+	{"proa:node", "", []string{
+		`impersonate | "" | users | ` + nodeServices,
+		`get | ` + pki.TrustPath,
+		`get | ` + RecipientsPath,
+		`get head | ` + ImageRegistryPath + `*`}},
 	{pki.AdminGroup, "", []string{`* | * | *`, `* | *`}},
 	{"proa:kubelet-client", "", []string{`* | "" | nodes/proxy nodes/metrics nodes/stats nodes/log nodes/configz nodes/statusz`}},
 	// Unlike upstream, the controller approves nodes' serving certificates (docs/adr/0010-node-serving-ca.md).
@@ -192,6 +196,9 @@ var defaultRoles = []defaultRole{
 }
 
 const nodeServices = identity.NodeServicesUser
+
+// RecipientsPath is where nodes may read the public keys for the cluster's backups.
+const RecipientsPath = "/proa/backup-recipients"
 
 // ImageRegistryPath is the prefix of the paths at which nodes may read the cluster's image registry.
 const ImageRegistryPath = "/proa/registry/"
