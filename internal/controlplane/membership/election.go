@@ -14,7 +14,7 @@ import (
 )
 
 // ElectionPeriods is the timing of a leader election. The leader renews its Lease at the Renew interval, a multiple of Retry.
-// Other servers read it at the Retry interval, and take over after Duration without a renewal. The leader stops its
+// Other servers watch it, and take over after Duration without a renewal. The leader stops its
 // component if it cannot renew within Deadline, or immediately if another server has the Lease.
 type ElectionPeriods struct{ Duration, Deadline, Renew, Retry time.Duration }
 
@@ -26,8 +26,8 @@ var (
 	// keeps running even if renewals fail for minutes. Renewals are infrequent because each one is a disk write.
 	Alone = ElectionPeriods{Duration: 30 * time.Second, Deadline: 10 * time.Minute, Renew: 10 * time.Second, Retry: 10 * time.Second}
 	// Several is the leader election timing for a highly available cluster. If the leader is killed, failover takes at
-	// most 4.2 s (Duration + 2.4 × Retry). Each renewal is a disk write on every server. Duration - Renew must outlast
-	// an etcd election, so that the loss of another server does not end the term.
+	// most Duration. Each renewal is a disk write on every server. Duration - Renew must outlast an etcd election,
+	// so that the loss of another server does not end the term.
 	Several = ElectionPeriods{Duration: 3 * time.Second, Deadline: 2 * time.Second, Renew: time.Second, Retry: 500 * time.Millisecond}
 )
 
@@ -77,6 +77,7 @@ func (c ElectionConfig) term(ctx context.Context) error {
 		LeaseMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: c.Lease}, Client: c.Client.CoordinationV1(),
 		LockConfig: resourcelock.ResourceLockConfig{Identity: c.Identity},
 	}, periods, end)
+	lock.vacancy = &vacancy{watch: c.watchLease}
 	defer lock.expiry.Stop()
 	led := make(chan error, 1)
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
@@ -120,6 +121,7 @@ type leaseLock struct {
 	renewed  time.Time     // when the last successful renewal began
 	end      func()
 	acquired bool
+	vacancy  *vacancy
 }
 
 func newLeaseLock(lock resourcelock.Interface, p ElectionPeriods, end func()) *leaseLock {
@@ -131,10 +133,13 @@ func newLeaseLock(lock resourcelock.Interface, p ElectionPeriods, end func()) *l
 // RecordEvent is called by the elector when it has acquired the Lease, and when it stops.
 func (l *leaseLock) RecordEvent(string) { l.acquired = true }
 
-// Get reads the Lease, and ends this server's leadership if another server has taken it.
+// Get reads the Lease. A candidate waits until it is vacant, and a leader ends its leadership if another server has it.
 func (l *leaseLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	if !l.acquired {
+		return l.vacancy.await(ctx, l.Interface)
+	}
 	record, raw, err := l.Interface.Get(ctx)
-	if err == nil && l.acquired && record.HolderIdentity != l.Identity() {
+	if err == nil && record.HolderIdentity != l.Identity() {
 		l.end()
 	}
 	return record, raw, err

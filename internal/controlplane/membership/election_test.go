@@ -70,7 +70,7 @@ func TestGracefulStopHandsOverImmediately(t *testing.T) {
 		}
 		stop()
 		<-first.ended
-		time.Sleep(3 * Several.Retry)
+		time.Sleep(time.Millisecond)
 		if !second.leading.Load() {
 			t.Error("the lease was not released")
 		}
@@ -82,7 +82,7 @@ func TestGracefulStopHandsOverImmediately(t *testing.T) {
 // A killed server releases nothing. Its next start takes the lease back immediately, and others
 // within the time that Several promises.
 func TestTheLeaseOfAKilledServer(t *testing.T) {
-	for identity, within := range map[string]time.Duration{"killed": time.Millisecond, "other": Several.Duration + 12*Several.Retry/5} {
+	for identity, within := range map[string]time.Duration{"killed": time.Millisecond, "other": Several.Duration + time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			now, holder, seconds := metav1.NowMicro(), "killed", int32(Several.Duration/time.Second)
 			client := fake.NewClientset(&coordinationv1.Lease{
@@ -99,6 +99,41 @@ func TestTheLeaseOfAKilledServer(t *testing.T) {
 			<-c.ended
 		})
 	}
+}
+
+// The old leader's term may last until its last renewal is Duration old.
+func TestACandidateTakesOverWhenTheLeaseExpiresAndNoSooner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := fake.NewClientset()
+		leases := client.CoordinationV1().Leases(metav1.NamespaceSystem)
+		lease, err := leases.Create(t.Context(), &coordinationv1.Lease{
+			ObjectMeta: metav1.ObjectMeta{Name: "l"},
+			Spec:       coordinationv1.LeaseSpec{HolderIdentity: new("old"), LeaseDurationSeconds: new(int32(Several.Duration / time.Second))},
+		}, metav1.CreateOptions{})
+		ctx, stop := context.WithCancel(t.Context())
+		c := start(ctx, t, client, "new", always(Several))
+
+		// Two renewals are in the same second, and the old leader's clock is an hour slow.
+		for _, pause := range []time.Duration{1300, 2900, 1100, 300} {
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(pause * time.Millisecond)
+			lease.Spec.RenewTime = new(metav1.NewMicroTime(time.Now().Add(-time.Hour)))
+			lease, err = leases.Update(t.Context(), lease, metav1.UpdateOptions{})
+		}
+
+		time.Sleep(Several.Duration - time.Millisecond)
+		if c.terms.Load() > 0 {
+			t.Error("the candidate leads before the Lease has expired")
+		}
+		time.Sleep(2 * time.Millisecond)
+		if !c.leading.Load() {
+			t.Error("the candidate does not lead when the Lease has expired")
+		}
+		stop()
+		<-c.ended
+	})
 }
 
 func TestChangedPeriodsBeginANewTerm(t *testing.T) {
