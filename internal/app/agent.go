@@ -52,6 +52,7 @@ func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (er
 	if err := membership.FollowServers(ctx, clients.Informers, components, member.ServerPort(), member.SetServers, s.log); err != nil {
 		return err
 	}
+	components.Go(func() error { s.avoidSilentServers(ctx, member, clients.Informers); return nil })
 	if err := s.startNode(ctx, member, clients, components); err != nil {
 		return err
 	}

@@ -141,6 +141,7 @@ func (s *system) run(signalled context.Context) error {
 	}()
 	mux := s.controlRoutes()
 	control.HandleStopPods(mux, pods.request)
+	control.HandleWithdraw(mux, pods.withdrawOnRequest)
 	control.HandleBriefStatus(mux, s.statusWithoutProblem)
 	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.status, stop) })
 

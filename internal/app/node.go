@@ -142,6 +142,7 @@ func (s *system) startKubelet(ctx context.Context, identity nodeIdentity, client
 		Listener: s.node.listener, AddRoutes: s.addRemoteCommands, Collectors: proxy.Metrics(), Flags: s.flagz(),
 		WithPermit: map[string]http.Handler{control.DeliveryPath: control.HandleDeliveries(s.transfers.Deliver)},
 		ReadCgroup: cri.CgroupReader(), Observe: s.observers.record, KeptFiles: s.keptFiles,
+		Withdraw: s.withdraw, CancelWithdrawal: s.cancelWithdrawal,
 		GoPausable: func(loops ...func(context.Context) error) {
 			s.safeMode.Go(ctx, components, safemode.NodeAgent, loops...)
 		},
@@ -149,6 +150,7 @@ func (s *system) startKubelet(ctx context.Context, identity nodeIdentity, client
 	if err != nil {
 		return err
 	}
+	s.node.withdrawal.set(s.newWithdrawal(clients, k.Registrar.Annotate))
 	s.node.kubelet.set(k)
 	if problem := s.kubeletPathsProblem(); problem != "" {
 		k.Registrar.Annotate(nodemeta.KubeletPathsProblem, problem)

@@ -27,6 +27,7 @@ type podStop struct {
 	pending   control.PendingPods
 	hurried   context.Context
 	hurry     func()
+	begun     atomic.Bool
 	abandoned atomic.Bool // the command that asked for the stop is gone
 	// hostStops reports whether the host, or the container that proa runs in, shuts down. It is for the process's exit.
 	hostStops func() bool
@@ -120,6 +121,7 @@ func (p *podStop) forward(client context.Context, node string, hurry bool) (*con
 
 func (p *podStop) begin() (done <-chan struct{}) {
 	p.once.Do(func() {
+		p.begun.Store(true)
 		p.s.progress.SetStopping()
 		go func() {
 			defer close(p.done)
@@ -155,8 +157,12 @@ func (p *podStop) run() {
 		}
 		p.s.log.Info("The host is shutting down, terminating pods", "within", shutdown.Total(options.Steps))
 	}
+	p.s.withdraw(p.hurried)
 	k.Backups.Stop(p.hurried)
 	if err := k.Agent.StopPods(ctx, options); err != nil && ctx.Err() == nil {
 		p.s.log.Warn("Failed to stop the pods gracefully", "err", err)
+	}
+	if w := p.s.node.withdrawal.get(); w != nil {
+		w.Finish(ctx)
 	}
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/proa-project/proa/internal/node/kubelet"
 	"github.com/proa-project/proa/internal/node/machine"
 	"github.com/proa-project/proa/internal/node/nodeconfig"
+	"github.com/proa-project/proa/internal/node/withdraw"
 	"github.com/proa-project/proa/internal/runtime/builtin"
 	"github.com/proa-project/proa/internal/runtime/registry"
 	"github.com/proa-project/proa/internal/userdata/mover/transfer"
@@ -112,10 +113,11 @@ type nodeSlots struct {
 	lookupNode func(name string) []netip.Addr
 	nodeHosts  func() string
 
-	member    slot[join.Member] // only for RoleAgent
-	kubelet   slot[kubelet.Kubelet]
-	pluginErr slot[error]            // why the built-in network's CNI plugin is not served
-	nodes     corelisters.NodeLister // must not be read until startup is complete
+	member     slot[join.Member] // only for RoleAgent
+	kubelet    slot[kubelet.Kubelet]
+	withdrawal slot[withdraw.Withdrawal]
+	pluginErr  slot[error]            // why the built-in network's CNI plugin is not served
+	nodes      corelisters.NodeLister // must not be read until startup is complete
 }
 
 // slot holds a component. It is safe for concurrent use, because the control socket serves requests

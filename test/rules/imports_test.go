@@ -181,8 +181,8 @@ var procedures = map[string]struct{ why, imports string }{
 		"cluster/state/control controlplane/etcd controlplane/membership/join"},
 
 	"network/nodenet": {"it assembles a node's network components, which safe mode can pause, and configures the allocator of ranges",
-		`cluster/server/safemode controlplane/controllers network/cni network/dns network/packetfilter network/podnet
-		network/policy network/proxy`},
+		`cluster/server/safemode controlplane/controllers network/cni network/dns network/liveness network/packetfilter
+		network/podnet network/policy network/proxy`},
 
 	"diagnose/why": {"it queries the nodes, and evaluates policies as they do",
 		"cluster/access/connect cluster/state/control network/policy"},

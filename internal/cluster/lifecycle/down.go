@@ -86,6 +86,7 @@ func Down(ctx context.Context, progress notice.Func, c DownConfig) (handle.Stopp
 	deleteNode := func(context.Context, notice.Func) {}
 	if c.Purge {
 		c.Announce(ctx)
+		control.Dial(l.Control()).Withdraw(ctx)
 		if node := leave(ctx, progress, l); node != "" {
 			deleteNode = prepareNodeDeletion(l, node)
 		}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -20,9 +21,11 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/nodespec"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/standing"
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/cni/chain"
 	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/liveness"
 	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/network/packetfilter"
 	"github.com/proa-project/proa/internal/network/podnet"
@@ -80,6 +83,8 @@ type Network struct {
 	nodes  corelisters.NodeLister // set with tunnel
 	ranges atomic.Pointer[rangeFollower]
 
+	liveness *liveness.Monitor
+
 	hostAddresses []netip.Addr // at startup
 	links         podnet.Links // as the pod network has them
 	tunnelOnly    atomic.Bool  // the latest result of needsTunnel
@@ -115,6 +120,9 @@ func Open(c Config) (n *Network, err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.liveness = liveness.New(liveness.Config{
+		Node: c.Cluster.Node, Addr: c.Cluster.NodeAddr(), File: filepath.Join(c.Layout.Run, "liveness.json"), Log: c.Log,
+	})
 	n.Chain = &chain.Plugin{StateDir: c.Layout.CNI(), Log: c.Log}
 	n.Plugins, err = cni.New(cni.Config{
 		ConfDir: c.CNI.ConfDir, PluginDirs: c.CNI.PluginDirs, StateDir: c.Layout.CNI(), PodCIDRs: c.Cluster.PodRanges(), Log: c.Log,
@@ -133,6 +141,7 @@ func Open(c Config) (n *Network, err error) {
 func (n *Network) Start(ctx context.Context, components *errgroup.Group) {
 	components.Go(func() error { return n.Filter.Run(ctx) })
 	components.Go(func() error { return n.Pods.Run(ctx, n.cfg.Log) })
+	components.Go(func() error { n.liveness.Run(ctx); return nil })
 }
 
 // Annotations returns the Node annotations that publish the node's DNS addresses, pod CIDR size and host address.
@@ -147,6 +156,9 @@ func (n *Network) Annotations(podRange PodRange) map[string]string {
 	annotations[nodemeta.PodEncryption] = nodemeta.EncryptionAuto
 	if n.cfg.Cluster.Network.RequireEncryption {
 		annotations[nodemeta.PodEncryption] = nodemeta.EncryptionRequired
+	}
+	if view, _ := n.liveness.View(); len(view.Report) > 0 { // from before a restart
+		annotations[standing.ReportAnnotation] = view.Report.String()
 	}
 	if !n.cfg.Agent {
 		annotations[nodemeta.LoadBalancers] = nodemeta.Scope(n.cfg.Cluster.PublicLoadBalancers())

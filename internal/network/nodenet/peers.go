@@ -37,13 +37,17 @@ func (n *Network) StartPeers(ctx context.Context, components *errgroup.Group, c 
 	tunnel.RequireEncryption = n.cfg.Cluster.Network.RequireEncryption
 	tunnel.Bind = n.cfg.Bind
 	n.tunnel, n.nodes = tunnel, informer.Nodes(c.Informers).Lister()
+	routed, err := n.followStandings(ctx, components, c)
+	if err != nil {
+		return err
+	}
 	peers, err := podnet.NewPeers(podnet.PeersConfig{
 		Node: n.cfg.Cluster.Node, PodCIDRs: n.cfg.Cluster.PodRanges(), Cluster: n.cfg.Cluster.Ranges, Nodes: informer.Nodes(c.Informers),
 		Tunnel: tunnel, PathsFile: filepath.Join(n.cfg.Layout.Run, "tunnel-paths.json"),
 		Grow:   func(ranges []netip.Prefix) error { return n.growPodRanges(ranges, c.Grown) },
 		Remote: n.cfg.Agent, Addrs: n.cfg.HostAddrs,
 		Announce: c.Announce, ForeignPods: !n.cfg.BuiltInIPAM,
-		Log: n.cfg.Log,
+		Routed: routed, Log: n.cfg.Log,
 	})
 	if err != nil {
 		return err

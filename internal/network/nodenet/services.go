@@ -53,6 +53,8 @@ func (n *Network) StartServices(ctx context.Context, components *errgroup.Group,
 		return err
 	}
 	n.proxy.SetHostAddresses(n.hostAddresses)
+	view, _ := n.liveness.View() // from before a restart
+	n.proxy.SetStandings(view.Lost, false)
 	n.cfg.SafeMode.Go(ctx, components, safemode.Proxy, n.proxy.Run)
 	if c.ServeStatus && !c.Replaced {
 		components.Go(func() error { return n.proxy.ServeStatus(ctx) })

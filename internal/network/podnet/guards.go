@@ -46,7 +46,7 @@ func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *n
 	protected := slices.Clone(t.pods)
 	for _, p := range peers {
 		if encrypts(p) {
-			protected = append(protected, p.ranges()...)
+			protected = append(protected, p.Ranges()...)
 		}
 		for _, a := range slices.DeleteFunc(p.senders(), func(a netip.Addr) bool { return !f.Has(a) }) {
 			host := nft.Element{Key: nft.Key(a)}

@@ -61,11 +61,11 @@ func (c claims) peers(nodes []*v1.Node) (accepted map[string]Peer, rejected map[
 		case p.Machine.Is4() != ipv4:
 			rejected[n.Name] = fmt.Errorf("host address %s is not of the IP family that the other nodes use", p.Machine)
 			continue
-		case slices.ContainsFunc(p.ranges(), taken.overlaps):
-			rejected[n.Name] = fmt.Errorf("pod CIDR %s overlaps that of another node", cidrs.Join(p.ranges()))
+		case slices.ContainsFunc(p.Ranges(), taken.overlaps):
+			rejected[n.Name] = fmt.Errorf("pod CIDR %s overlaps that of another node", cidrs.Join(p.Ranges()))
 			continue
 		}
-		for _, pods := range p.ranges() {
+		for _, pods := range p.Ranges() {
 			taken.add(pods)
 		}
 		if keys[p.Key] {

@@ -49,7 +49,7 @@ type Nodes interface {
 	Lister() corelisters.NodeLister
 }
 
-// PeersConfig configures Peers. All fields are required.
+// PeersConfig configures Peers. All fields but Routed are required.
 type PeersConfig struct {
 	Node     string
 	PodCIDRs []netip.Prefix // this node's pod CIDRs
@@ -65,7 +65,9 @@ type PeersConfig struct {
 	Remote   bool // the control plane is on another host
 	Addrs    func(context.Context) HostAddrs
 	Announce func(annotation, value string) // publishes an annotation on this node's Node
-	Log      *slog.Logger
+	// Routed receives the accepted peers by node name, at first and after each change. It must not block or modify them.
+	Routed func(map[string]Peer)
+	Log    *slog.Logger
 }
 
 // Peers keeps the tunnel in sync with the cluster's nodes.
@@ -237,6 +239,9 @@ func (p *Peers) accept(ctx context.Context, nodes []*v1.Node, addrs HostAddrs) [
 		}
 	}
 	changed := !maps.Equal(accepted, p.routed)
+	if p.Routed != nil && (changed || p.routed == nil) {
+		p.Routed(accepted)
+	}
 	if p.routed, p.rejected = accepted, rejected; changed {
 		p.announceSources(addrs.Own)
 	}

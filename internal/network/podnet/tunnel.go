@@ -46,7 +46,11 @@ type Peer struct {
 	port                  uint16     // at which the peer receives VXLAN
 }
 
-func (p Peer) ranges() []netip.Prefix {
+// MayShareHost reports whether the peer or this node is a local node.
+func (p Peer) MayShareHost() bool { return p.sameHost }
+
+// Ranges returns the peer's pod CIDRs.
+func (p Peer) Ranges() []netip.Prefix {
 	if p.SecondPods.IsValid() {
 		return []netip.Prefix{p.Pods, p.SecondPods}
 	}
@@ -341,7 +345,7 @@ func (t *Tunnel) add(link netlink.Link, peers []Peer) error {
 	var failed []error
 	for _, p := range peers {
 		err := setForwardingEntry(link, p)
-		for _, pods := range p.ranges() {
+		for _, pods := range p.Ranges() {
 			err = errors.Join(err, netlink.NeighSet(neighbourEntry(link, p, pods)))
 			for _, r := range t.routesTo(link, pods) {
 				err = errors.Join(err, netlink.RouteReplace(r))
@@ -404,7 +408,7 @@ func isOfPeer(r *netlink.Route) bool {
 }
 
 func leadsTo(r *netlink.Route, p Peer) bool {
-	return slices.ContainsFunc(p.ranges(), func(pods netip.Prefix) bool {
+	return slices.ContainsFunc(p.Ranges(), func(pods netip.Prefix) bool {
 		to := r.Dst.String()
 		return to == ipNet(pods).String() || to == hostNet(nodeAddr(pods)).String()
 	})
@@ -418,7 +422,7 @@ func belongsTo(e *netlink.Neigh, family int, p Peer) bool {
 	if family == unix.AF_BRIDGE {
 		return ip.Unmap() == p.Machine
 	}
-	return slices.ContainsFunc(p.ranges(), func(pods netip.Prefix) bool { return ip.Unmap() == nodeAddr(pods) })
+	return slices.ContainsFunc(p.Ranges(), func(pods netip.Prefix) bool { return ip.Unmap() == nodeAddr(pods) })
 }
 
 func removeLink(name string) error {

@@ -206,7 +206,7 @@ func TestTunnelFollowsItsPeers(t *testing.T) {
 	if strings.Join(routes, " ") != b.peer.Pods.String() || strings.Join(forwarding, " ") != "192.0.2.2" {
 		t.Errorf("routes %v, forwarding %v", routes, forwarding)
 	}
-	again := NewTunnel(strings.TrimPrefix(a.tunnel.name, "proax"), 77, a.peer.ranges(), a.network.config.Filter) // after a restart
+	again := NewTunnel(strings.TrimPrefix(a.tunnel.name, "proax"), 77, a.peer.Ranges(), a.network.config.Filter) // after a restart
 	within(t, a.path, func() error { return again.Sync([]Peer{third}) })
 	if routes, forwarding = entries(); strings.Join(routes, " ") != third.Pods.String() || strings.Join(forwarding, " ") != "192.0.2.3" {
 		t.Errorf("after a restart: routes %v, forwarding %v", routes, forwarding)

@@ -221,7 +221,7 @@ func peerChanges(have []wgtypes.Peer, want []Peer, roaming map[wgtypes.Key]bool)
 		if !roaming[p.Key] {
 			c.Endpoint = &net.UDPAddr{IP: p.Machine.AsSlice(), Port: wireguardPort}
 		}
-		for _, pods := range p.ranges() {
+		for _, pods := range p.Ranges() {
 			c.AllowedIPs = append(c.AllowedIPs, *ipNet(pods))
 		}
 		changes = append(changes, c)
@@ -232,7 +232,7 @@ func peerChanges(have []wgtypes.Peer, want []Peer, roaming map[wgtypes.Key]bool)
 // routes returns the routes to the peer's pods and to its node's own address. The kernel prefers them to
 // those of the VXLAN link, since they are more specific or have a better metric.
 func (l *wireguardLink) routes(link netlink.Link, p Peer) (routes []*netlink.Route) {
-	for _, pods := range p.ranges() {
+	for _, pods := range p.Ranges() {
 		node := nodeAddr(pods)
 		r := netlink.Route{LinkIndex: link.Attrs().Index, Scope: netlink.SCOPE_LINK, Priority: wireguardMetric}
 		if i := slices.IndexFunc(l.own, nft.FamilyOf(node).Has); i >= 0 {

@@ -114,5 +114,5 @@ func (p *Proxy) rulesOf(key string, s *v1.Service, node Node) Rules {
 		rules.Rejected = errOverBudget
 		return rules
 	}
-	return Compile(s, p.slicesOf(key), node)
+	return Compile(s, p.withOwnPods(s, p.slicesOf(key)), node)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/portowner"
+	"github.com/proa-project/proa/internal/kube/standing"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
@@ -84,6 +85,8 @@ type Rules struct {
 	HealthCheck *HealthCheck
 	// Serving holds, for each UDP frontend, the sorted endpoints that keep their flows even if they get no new ones.
 	Serving map[Frontend][]netip.AddrPort
+	// Stranded has the frontends whose endpoints are all on silent nodes. It is nil if there are none.
+	Stranded map[Frontend]bool
 	// Claims are the frontends for clients outside the cluster, including those that have no rules because of Node.Rivals.
 	Claims []portowner.Claim
 	// Rejected is the reason why the Service has no rules, or the first reason why some of its frontends have none.
@@ -113,6 +116,9 @@ type Node struct {
 	// Rivals are the claims of pods and host processes to the ports of the Service. Its load balancer yields to them.
 	Rivals    map[ProtocolPort][]portowner.Claim
 	Protected Protected
+	// Standings are those of the other nodes.
+	Standings standing.Table
+	accused   bool // see SetStandings
 }
 
 // nodeOf converts an API Node to a Node, with only the name, zone and addresses.
@@ -180,6 +186,7 @@ func newRules() Rules {
 func (r Rules) of(f *nft.Family) Rules {
 	some := newRules()
 	some.Serving = r.Serving
+	some.Stranded = r.Stranded
 	for name, ranges := range r.Firewalls {
 		if f.Has(ranges[0].Addr()) {
 			some.Firewalls[name] = ranges
@@ -259,6 +266,9 @@ func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
 			c.Serving[at] = serving
 		}
 	}
+	if exist && !found.anyResponds(c.node.Standings) {
+		c.strand(frontends)
+	}
 	for at, f := range frontends {
 		c.Frontends[at] = f
 		for _, pool := range []Pool{cluster, local} {
@@ -266,6 +276,15 @@ func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
 				c.Pools[pool.Name] = pool
 			}
 		}
+	}
+}
+
+func (c *compiler) strand(frontends map[Frontend]Action) {
+	if c.Stranded == nil {
+		c.Stranded = map[Frontend]bool{}
+	}
+	for at := range frontends {
+		c.Stranded[at] = true
 	}
 }
 

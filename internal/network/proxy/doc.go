@@ -16,8 +16,12 @@
 //	                        on the node's own addresses: protocol . port
 //	                        external addresses by ext-…: masquerade, or stay on the node
 //	no_endpoints (filters)  services without endpoints: refused or dropped
+//	reset_…                 reset connections to lost endpoints, while there are any
 //	host_sockets (input)    mark packets to endpoints in the host's network, for its firewalls
 //	postrouting             masquerade packets marked by ext-…, and hairpin traffic
+//
+// A Service avoids the nodes that this one has lost, as long as it has endpoints on others (standings.go), and the
+// connections to them are reset (resets.go).
 //
 // Updates are incremental: an endpoint change costs a few netlink messages regardless of the number of Services. Chains
 // are immutable and named by a hash of their contents, so a packet sees either the old rules or the new ones, never a

@@ -105,11 +105,12 @@ func endpointAt(e *discovery.Endpoint, port uint16) (one endpoint, ok bool) {
 }
 
 // forCluster returns the endpoints for the Cluster traffic policy. It prefers ready endpoints hinted for this node or
-// its zone, then all ready endpoints, and finally terminating endpoints that are still serving (KEP-1669).
+// its zone, then all ready endpoints, and finally terminating endpoints that are still serving (KEP-1669). The
+// standing of their nodes comes before hints, and any endpoint that responds before a silent one.
 func (all endpoints) forCluster(n Node) []netip.AddrPort {
-	ready := all.filter(func(e endpoint) bool { return e.ready })
-	if len(ready) == 0 {
-		return all.filter(func(e endpoint) bool { return e.terminating }).addrs()
+	ready := all.filter(func(e endpoint) bool { return e.ready }).best(n.Standings)
+	if len(ready) == 0 || !ready.anyResponds(n.Standings) && all.anyResponds(n.Standings) {
+		return all.filter(func(e endpoint) bool { return e.terminating }).best(n.Standings).addrs()
 	}
 	if near, ok := ready.hintedFor(n.Name, func(e endpoint) []string { return e.nodes }); ok {
 		return near.addrs()

@@ -17,7 +17,7 @@ func (m *model) deleteStaleFlows() error {
 		return nil
 	}
 	err := conntrack.DeleteUDP(m.family == nft.IPv6, func(f conntrack.Flow) bool {
-		at, found := m.frontendOf(f, m.changedUDP)
+		at, found := frontendOf(m.family, f, m.changedUDP)
 		return found && !m.serves(at, f.Answer)
 	})
 	if err == nil {
@@ -54,16 +54,22 @@ func (m *model) routeOf(at Frontend) route {
 
 // frontendOf returns the Service address and port that a conntrack flow was sent to. It considers only the keys of the
 // given map, and returns false if none matches.
-func (m *model) frontendOf(f conntrack.Flow, changed map[Frontend]bool) (at Frontend, found bool) {
+func frontendOf[V any](family *nft.Family, f conntrack.Flow, among map[Frontend]V) (at Frontend, found bool) {
 	at = Frontend{OneAddress, f.To.Addr(), v1.ProtocolUDP, f.To.Port()}
-	if _, found = changed[at]; found || !f.ToNode {
+	if f.TCP {
+		at.Protocol = v1.ProtocolTCP
+	}
+	if _, found = among[at]; found || !f.ToNode {
 		return at, found
 	}
-	if at.Kind = LoadBalancerPort; changed[at] {
+
+	at.Kind = LoadBalancerPort
+	if _, found = among[at]; found {
 		return at, true
 	}
-	at.Kind, at.Addr = NodePort, unspecified(m.family)
-	return at, changed[at]
+	at.Kind, at.Addr = NodePort, unspecified(family)
+	_, found = among[at]
+	return at, found
 }
 
 // serves reports whether an endpoint still serves the Service that owns a frontend.

@@ -28,6 +28,7 @@ type model struct {
 	uses     map[string]int      // reference counts of chains, sets and elements, by name
 	// changedUDP are the UDP frontends whose conntrack entries may be stale.
 	changedUDP map[Frontend]bool
+	resetting  bool // the table has the resetHooks
 }
 
 // rankedRules pairs a Service's rules with a sort key that decides which Service wins if several use the same address

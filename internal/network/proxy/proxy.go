@@ -22,6 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/portowner"
+	"github.com/proa-project/proa/internal/kube/standing"
 	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/network/proxy/localhost"
 	"github.com/proa-project/proa/internal/sys/pace"
@@ -105,6 +106,7 @@ type Proxy struct {
 	health   *healthServers
 	services corelisters.ServiceLister
 	nodes    corelisters.NodeLister
+	pods     corelisters.PodLister
 	slices   cache.Indexer
 	podsOn   func(node string) []*v1.Pod // only those with ports of the host
 	synced   []cache.DoneChecker
@@ -122,6 +124,8 @@ type Proxy struct {
 	exposed         map[string][]Exposure   // by Service
 	published       map[string][]HostSocket // by Service
 	conflicts       []portowner.Conflict
+	standings       standing.Table
+	accused         bool
 
 	// Used by Run only.
 	node           Node
@@ -129,6 +133,7 @@ type Proxy struct {
 	mappedPods     []*v1.Pod // this node's other pods with host ports
 	owners         owners
 	budgets        budgets
+	resets         resets
 	notOnLocalhost map[string]bool   // Services with a port that could not be opened on localhost
 	rejections     map[string]string // last reported rejection, by Service
 	panicked       map[string]bool   // Services whose compilation panicked and must be retried
@@ -155,6 +160,8 @@ func New(config Config) (*Proxy, error) {
 		owners:       owners{services: map[string][]portowner.Claim{}},
 		healthChecks: map[string]HealthCheck{}, programmed: map[string]time.Time{}, started: time.Now(),
 	}
+	p.pods = informer.Pods(config.Informers).Lister()
+	p.resets = newResets(p.notify)
 	if config.Replaced { // the tables remain, so that they replace those of an earlier run
 		p.services = corelisters.NewServiceLister(cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil))
 	}
@@ -171,6 +178,7 @@ func New(config Config) (*Proxy, error) {
 		p.watch(endpoints, func(o any) { p.markChanged(serviceOf(o)) }),
 		p.watchNodes(informer.Nodes(config.Informers).Informer()),
 		p.watchHostPods(informer.Pods(config.Informers).Informer()),
+		p.watchOwnPods(informer.Pods(config.Informers).Informer()),
 	)
 }
 
@@ -309,10 +317,12 @@ func (p *Proxy) sync() error {
 	if p.config.Localhost != nil {
 		p.config.Localhost.Prune()
 	}
+	p.prepareResets(len(keys) > 0, began)
 	err = errors.Join(apply(p.config.Filter, p.models)...)
 	syncDuration.Observe(time.Since(began).Seconds())
 	if err == nil {
 		p.countProgrammed(keys)
+		p.sweep(began)
 	}
 	return err
 }
@@ -347,7 +357,15 @@ func (p *Proxy) takeChanged() (keys []string, err error) {
 	pods := p.newPods
 	p.newPods = nil
 	node.HostAddresses = p.hostAddresses
+	node.Standings = p.standings
+	node.accused = p.accused
 	p.mu.Unlock()
+	if changes := standing.Changes(p.node.Standings, node.Standings); len(changes) > 0 {
+		p.resets.due = true
+		for _, key := range p.servicesOn(changes) {
+			dirty[key] = true
+		}
+	}
 	if pods != nil {
 		p.config.Pods = pods
 		for _, m := range p.models {

@@ -77,6 +77,9 @@ type Config struct {
 	Observe observation.Recorder
 	// ReadCgroup returns the resource usage of a cgroup.
 	ReadCgroup func(path string) (*runtimeapi.ContainerStats, error)
+	// Withdraw and CancelWithdrawal are those of shutdown.Config.
+	Withdraw         func(context.Context)
+	CancelWithdrawal func()
 	// GoPausable runs each function in a goroutine. The functions do not run while the node agent is paused by safe
 	// mode (see package safemode).
 	GoPausable func(loops ...func(context.Context) error)

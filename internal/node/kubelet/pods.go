@@ -156,6 +156,7 @@ func (k *Kubelet) makeShutdown() (err error) {
 		Evict: func(pod *v1.Pod, grace time.Duration) {
 			k.Agent.Evict(pod.UID, podlife.ShutdownReason, podlife.ShutdownMessage, grace)
 		},
+		Withdraw: k.cfg.Withdraw, CancelWithdrawal: k.cfg.CancelWithdrawal,
 		Releasing:  func(uid types.UID) bool { return k.Agent.Releasing(uid) },
 		SetProblem: func(err error) { k.Registrar.SetProblem("shutdown", err) },
 		AwaitStatus: func(ctx context.Context, uid types.UID) {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/standing"
 	"github.com/proa-project/proa/internal/node/evict"
 )
 
@@ -217,8 +218,10 @@ func Merge(existing, desired *v1.Node, now time.Time) *v1.Node {
 	out := existing.DeepCopy()
 	out.Labels = labels.Merge(out.Labels, desired.Labels)
 	out.Annotations = labels.Merge(out.Annotations, desired.Annotations)
-	if desired.Annotations[nodemeta.KubeletPathsProblem] == "" {
-		delete(out.Annotations, nodemeta.KubeletPathsProblem)
+	for _, transient := range []string{nodemeta.KubeletPathsProblem, standing.ReportAnnotation, standing.StopAnnotation} {
+		if desired.Annotations[transient] == "" {
+			delete(out.Annotations, transient)
+		}
 	}
 	if out.Spec.PodCIDR == "" && len(out.Spec.PodCIDRs) == 0 {
 		// Set the pod CIDR only if it is empty: it is immutable, and another writer may have set it first.

@@ -42,6 +42,9 @@ type Config struct {
 	Evict func(pod *v1.Pod, grace time.Duration)
 	// SetProblem reports why the node is not Ready; nil clears the problem.
 	SetProblem func(error)
+	// Withdraw takes the pods out of their Services, and CancelWithdrawal undoes that. Both may be nil.
+	Withdraw         func(context.Context)
+	CancelWithdrawal func()
 	// AwaitStatus waits until the API server has the final status of a pod. May be nil.
 	AwaitStatus func(context.Context, types.UID)
 	Clock       clock.WithTicker
@@ -81,6 +84,7 @@ func (m *Manager) Shutdown(ctx context.Context, steps ...Step) error {
 	if len(steps) == 0 {
 		steps = m.cfg.Steps
 	}
+	steps = m.withdraw(ctx, steps) // first, because a node that is not Ready loses all its endpoints
 	m.setActive(true)
 	m.cfg.Log.Info("Node is shutting down", "within", Total(steps))
 	var all []*v1.Pod
@@ -102,8 +106,28 @@ func (m *Manager) Shutdown(ctx context.Context, steps ...Step) error {
 	return ctx.Err()
 }
 
+// withdraw spends up to a quarter of the first step on Config.Withdraw, and returns the time that is left.
+func (m *Manager) withdraw(ctx context.Context, steps []Step) []Step {
+	if m.cfg.Withdraw == nil || len(steps) == 0 {
+		return steps
+	}
+	steps = slices.SortedStableFunc(slices.Values(steps), func(a, b Step) int { return cmp.Compare(a.Priority, b.Priority) })
+	ctx, cancel := context.WithTimeout(ctx, steps[0].Grace/4)
+	defer cancel()
+
+	began := m.cfg.Clock.Now()
+	m.cfg.Withdraw(ctx)
+	steps[0].Grace = max(0, steps[0].Grace-m.cfg.Clock.Since(began).Round(time.Second))
+	return steps
+}
+
 // Resume admits pods again, after a shutdown that was canceled.
-func (m *Manager) Resume() { m.setActive(false) }
+func (m *Manager) Resume() {
+	m.setActive(false)
+	if m.cfg.CancelWithdrawal != nil {
+		m.cfg.CancelWithdrawal()
+	}
+}
 
 func (m *Manager) setActive(active bool) {
 	m.mu.Lock()

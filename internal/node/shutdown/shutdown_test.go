@@ -196,3 +196,28 @@ func TestARequestFailsIfAPodRemains(t *testing.T) {
 		})
 	}
 }
+
+func TestTrafficLeavesFirstAndWithinTheGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		var got []string
+		note := func(what ...any) { got = append(got, fmt.Sprint(time.Since(began), what)) }
+		m, err := New(Config{
+			Steps: DefaultSteps(), Pods: func() []*v1.Pod { return []*v1.Pod{pod("stubborn", 0, 60)} },
+			Evict:      func(_ *v1.Pod, grace time.Duration) { note("evict", grace) },
+			SetProblem: func(err error) { note(err) },
+			Withdraw:   func(ctx context.Context) { <-ctx.Done() }, CancelWithdrawal: func() { note("cancel") },
+		})
+		if err == nil {
+			err = m.Shutdown(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Resume()
+		want := []string{"5s [node is shutting down]", "5s [evict 15s]", "20s [<nil>]", "20s [cancel]"}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Error(diff)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -17,6 +18,9 @@ import (
 const (
 	// acceptTimeout is how long a node may take to begin stopping its pods. A suspended process never does.
 	acceptTimeout = 10 * time.Second
+	// A withdrawal is not worth a long wait for a process that hangs.
+	withdrawAcceptTimeout = 2 * time.Second
+	withdrawTimeout       = 15 * time.Second
 	// reportInterval is the time between reports of the pods that are stopping.
 	reportInterval = 200 * time.Millisecond
 )
@@ -105,6 +109,28 @@ func HandleStopPods(mux *http.ServeMux, begin BeginPodStop) {
 			}
 		}
 	})
+}
+
+// HandleWithdraw adds POST /withdraw to mux.
+func HandleWithdraw(mux *http.ServeMux, withdraw func(context.Context)) {
+	mux.HandleFunc("POST /withdraw", func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
+		withdraw(r.Context())
+	})
+}
+
+// Withdraw returns when the traffic has left the node, whose pods the caller is about to stop. It is best effort, and
+// StopPods includes it.
+func (c *Client) Withdraw(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
+	defer cancel()
+	timeout := time.AfterFunc(withdrawAcceptTimeout, cancel)
+	resp, err := c.do(ctx, http.MethodPost, "/withdraw")
+	timeout.Stop()
+	if err == nil {
+		_, _ = io.Copy(io.Discard, resp.Body)
+		_ = resp.Body.Close()
+	}
 }
 
 // StopPods gracefully stops the pods of a local node or, for "", of all nodes of this server, and returns when they have

@@ -5,6 +5,9 @@
 // The EndpointSlice controller maintains the EndpointSlices of Services with a selector. The k8s.io/endpointslice
 // library computes the slices; this package calls the library on relevant events.
 //
+// Both this controller and the next withdraw the pods of nodes that others have lost, or that are about to stop; see
+// withdraw and package standing.
+//
 // # Endpoints
 //
 // The Endpoints controller maintains the Endpoints objects of Services with a selector. They are the predecessor of

@@ -34,10 +34,12 @@ type endpointsController struct {
 	recorder  record.EventRecorder
 	written   reconcile.LastWritten[*v1.Endpoints]
 	loop      *reconcile.Loop
+
+	withdrawals *withdrawals
 }
 
-// NewEndpointsController returns a controller that watches Services, pods and Endpoints. podServices returns the Services affected by a
-// pod change.
+// NewEndpointsController returns a controller that watches Services, pods, nodes and Endpoints. podServices returns the
+// Services affected by a pod change.
 func NewEndpointsController(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder,
 	podServices func(old, current any) []string,
 ) (*reconcile.Loop, error) {
@@ -54,6 +56,9 @@ func NewEndpointsController(client kubernetes.Interface, factory informer.Factor
 		recorder:  recorder,
 	}
 	c.loop = reconcile.New("endpoint", 2, c.reconcile)
+	if c.withdrawals, err = newWithdrawals(c.loop, factory); err != nil {
+		return nil, err
+	}
 	if err := c.loop.Watch(informer.Services(factory).Informer(), nil); err != nil {
 		return nil, err
 	}
@@ -92,6 +97,10 @@ func (c *endpointsController) endpointsChanged(old, current any) []string {
 }
 
 func (c *endpointsController) reconcile(ctx context.Context, key string) error {
+	if key == standingsKey {
+		c.withdrawals.update()
+		return nil
+	}
 	namespace, name, err := cache.SplitMetaNamespaceKey(key)
 	if err != nil {
 		return err
@@ -116,6 +125,7 @@ func (c *endpointsController) reconcile(ctx context.Context, key string) error {
 	}
 	have = c.written.Newest(have)
 	since := c.triggers.ComputeEndpointLastChangeTriggerTime(namespace, service, pods)
+	pods = withdraw(service, pods, c.withdrawals.current())
 	want := desiredEndpointsOf(service, have, planEndpoints(service, pods))
 	if have.ResourceVersion != "" && equalEndpoints(have, want) {
 		return nil

@@ -45,6 +45,7 @@ type endpointSliceController struct {
 	nodes       corelisters.NodeLister
 	zones       *topologycache.TopologyCache
 	zonesLoaded sync.Once
+	withdrawals *withdrawals
 	recorder    record.EventRecorder
 	loop        *reconcile.Loop
 }
@@ -75,6 +76,9 @@ func NewEndpointSliceController(
 	metrics.RegisterMetrics()
 	c.reconciler = library.NewReconciler(client, c.nodes, maxEndpoints, c.tracker, c.zones, recorder, endpointSliceManager)
 	c.loop = reconcile.New("endpoint_slice", 2, c.reconcile)
+	if c.withdrawals, err = newWithdrawals(c.loop, factory); err != nil {
+		return nil, err
+	}
 	if err := c.loop.WatchChanges(informer.Nodes(factory).Informer(), nodeChanged); err != nil {
 		return nil, err
 	}
@@ -118,6 +122,10 @@ func (c *endpointSliceController) reconcile(ctx context.Context, key string) err
 		c.updateZones(ctx)
 		return nil
 	}
+	if key == standingsKey {
+		c.withdrawals.update()
+		return nil
+	}
 	namespace, name, err := cache.SplitMetaNamespaceKey(key)
 	if err != nil {
 		return err
@@ -140,6 +148,7 @@ func (c *endpointSliceController) reconcile(ctx context.Context, key string) err
 		return apierrors.NewConflict(discoveryv1.Resource("endpointslices"), name, errors.New("the cache does not show the last write yet"))
 	}
 	since := c.triggers.ComputeEndpointLastChangeTriggerTime(namespace, service, pods)
+	pods = withdraw(service, pods, c.withdrawals.current())
 	err = c.reconciler.Reconcile(klog.FromContext(ctx), service, pods, existing, since)
 	if err != nil && ctx.Err() == nil && !apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
 		c.recorder.Eventf(service, v1.EventTypeWarning, "FailedToUpdateEndpointSlices",

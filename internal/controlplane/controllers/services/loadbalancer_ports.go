@@ -51,16 +51,16 @@ func rivalsOf(ports []sharedPort, wanting func(sharedPort) []*v1.Service) (rival
 	return rivals
 }
 
-// standing is the strength of a Service's claim to its ports on the nodes' addresses. The lowest value wins.
-type standing int
+// tenure is the strength of a Service's claim to its ports on the nodes' addresses. The lowest value wins.
+type tenure int
 
 const (
-	holding standing = iota
+	holding tenure = iota
 	undecided
 	displaced
 )
 
-func standingOf(s *v1.Service) standing {
+func standingOf(s *v1.Service) tenure {
 	switch c := meta.FindStatusCondition(s.Status.Conditions, assignedCondition); {
 	case c == nil:
 		return undecided

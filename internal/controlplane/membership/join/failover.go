@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -143,6 +144,24 @@ func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(co
 			s.connections.CloseAll()
 			return
 		}
+	}
+}
+
+// AvoidServers makes the clients leave the servers whose hosts have just fallen silent, if there are others that respond.
+// All addresses are HOST:PORT, as the servers publish them.
+func (m *Member) AvoidServers(silent, responding []string) { m.servers.avoid(silent, responding) }
+
+func (s *servers) avoid(silent, responding []string) {
+	addrs := s.list()
+	if len(silent) == 0 || len(responding) == 0 || len(addrs) == 0 {
+		return
+	}
+	for _, addr := range silent {
+		s.demote(addr)
+	}
+	// The address in the join URL may lead to any server.
+	if !slices.Contains(responding, addrs[0]) {
+		s.connections.CloseAll()
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"testing"
@@ -54,5 +55,32 @@ func TestFailoverFromUnhealthyServer(t *testing.T) {
 				t.Errorf("%s: server %s is used, want %s", name, got, c.want)
 			}
 		})
+	}
+}
+
+func TestClientsLeaveASilentServerImmediately(t *testing.T) {
+	for name, c := range map[string]struct {
+		current            string
+		silent, responding []string
+		closed             bool
+		next               string
+	}{
+		"it is silent":             {"a", []string{"a"}, []string{"b"}, true, "b"},
+		"another is silent":        {"a", []string{"b"}, []string{"a"}, false, "a"},
+		"all are silent":           {"a", []string{"a", "b"}, nil, false, "a"},
+		"the join URL may lead to": {"balancer", []string{"a"}, []string{"b"}, true, "balancer"},
+		"an agent is silent":       {"balancer", nil, []string{"a", "b"}, false, "balancer"},
+	} {
+		s := openServers(t.TempDir(), "balancer")
+		s.addrs = []string{"a", "b", "balancer"}
+		s.prefer(c.current)
+		conn, _ := net.Pipe()
+		s.connections.Track(conn)
+
+		s.avoid(c.silent, c.responding)
+		closed := conn.SetDeadline(time.Time{}) != nil
+		if next := s.list()[0]; closed != c.closed || next != c.next {
+			t.Errorf("%s: closed %v, and %s is next; want %v and %s", name, closed, next, c.closed, c.next)
+		}
 	}
 }

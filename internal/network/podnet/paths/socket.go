@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/network/nft"
+	"github.com/proa-project/proa/internal/sys/rawtcp"
 )
 
 // The layout of a UDP header.
@@ -50,18 +51,13 @@ func listen(ipv4 bool, network uint32) (*socket, error) {
 }
 
 func configure(conn *net.IPConn, ipv4 bool, program []bpf.RawInstruction) error {
-	filter := make([]unix.SockFilter, len(program))
-	for i, in := range program {
-		filter[i] = unix.SockFilter{Code: in.Op, Jt: in.Jt, Jf: in.Jf, K: in.K}
-	}
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err
 	}
 	var failed error
 	err = raw.Control(func(fd uintptr) {
-		failed = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
-			&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
+		failed = rawtcp.Filter(int(fd), program)
 		if failed == nil && !ipv4 { // the checksum is optional only in IPv4
 			failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_CHECKSUM, checksumAt)
 		}
