@@ -150,6 +150,7 @@ var parts = []part{
 	{name: "tools", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.tools(ctx) }},
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.growth(ctx) }},
 	{name: "nodes", measure: localNodes},
+	{name: "failover", measure: failover},
 	{name: "driver", measure: driverStarts},
 	{name: "push", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.pushes(ctx) }},
 	{name: "pull", measure: pullLimits, onRequest: true},

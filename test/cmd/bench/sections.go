@@ -47,6 +47,7 @@ func (r Report) sections() (found []section) {
 		{title: "Compared with kube-apiserver", method: officialMethod, parts: []string{"kube-apiserver"}},
 		{title: "The cost of observing failures", method: observeMethod, parts: []string{"observe"}},
 		{title: "Growth of costs", method: growthMethod, parts: []string{"growth", "claims"}},
+		{title: "Losing a host", method: failoverMethod, parts: []string{"failover"}},
 		{title: "The Docker driver", method: driverMethod, parts: []string{"driver"}},
 		{title: "From a push to new code", method: pushMethod, parts: []string{"push"}},
 		{title: "The limits of a pull", method: pullMethod, parts: []string{"pull"}},

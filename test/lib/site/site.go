@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -88,9 +89,9 @@ func (s *Site) AddHost(binary string) *Host {
 	return s.Hosts[len(s.Hosts)-1]
 }
 
-// Create creates the cluster.
-func (s *Site) Create() {
-	s.Must(s.Servers[0], "proa up")
+// Create creates the cluster. The flags are those of the first server.
+func (s *Site) Create(flags ...string) {
+	s.Must(s.Servers[0], strings.Join(append([]string{"proa up"}, flags...), " "))
 	s.Started(s.Servers[0])
 	for _, h := range []*Host{s.Servers[1], s.Agent, s.Servers[2]} { // etcd rejects the third server for 5 s
 		s.Must(h, s.JoinCommand(h))
