@@ -16,7 +16,7 @@ import (
 )
 
 func fileOf(name string, size int64) *tar.Header {
-	return &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Uid: os.Getuid(), Gid: os.Getgid()}
+	return &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: 0o600, Uid: os.Getuid(), Gid: os.Getgid()}
 }
 
 func TestAFilledReplicaIsSyncedUnlessTheSenderFails(t *testing.T) {
@@ -54,6 +54,19 @@ func TestFillingStopsAtTheReserveAndWhenCancelled(t *testing.T) {
 		if err := files.Close(files.Add(fileOf("file", size), bytes.NewReader(make([]byte, size)))); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
+	}
+}
+
+func TestAnUncachedReplicaHasAllOfALargeFile(t *testing.T) {
+	r := replicaIn(t.TempDir())
+	r.Uncached = true
+	files, err := r.Fill(t.Context())
+	datatest.Check(t, err)
+
+	want := bytes.Repeat(datatest.Seeded(1, 1<<20+1), 41)
+	datatest.Check(t, files.Close(files.Add(fileOf("file", int64(len(want))), bytes.NewReader(want))))
+	if got, err := os.ReadFile(r.Dir + "/file"); !bytes.Equal(got, want) {
+		t.Errorf("got %d bytes (%v), want the %d that were added", len(got), err, len(want))
 	}
 }
 

@@ -33,6 +33,8 @@ type Replica struct {
 	// Progress receives the size of each piece that is copied, before compression.
 	Progress func(bytes int64)
 	FS       disk.FS
+	// Uncached is that of extractor.Extractor.
+	Uncached bool
 	// Applied, if set, is called after each successful delta. last means that the replica is now complete.
 	Applied func(last bool)
 }
@@ -94,6 +96,7 @@ func (r Replica) open() (_ *applier, err error) {
 	if a.files, err = extractor.Open(r.Dir); err != nil {
 		return nil, errors.Join(err, a.top.Close())
 	}
+	a.files.Uncached = r.Uncached
 	return a, nil
 }
 

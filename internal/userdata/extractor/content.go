@@ -6,14 +6,16 @@ import (
 	"os"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/proa-project/proa/internal/userdata/disk"
 	"github.com/proa-project/proa/internal/userdata/entry"
 )
 
 // writeContent fills a new file. A file that had no holes gets none, because databases allocate their logs in advance.
-func writeContent(file *os.File, header *tar.Header, content io.Reader) error {
+func writeContent(file *os.File, header *tar.Header, content io.Reader, uncached bool) error {
 	isSparse := entry.IsSparse(header)
-	if err := WriteParts(file, entry.Parts(header), content, isSparse); err != nil || !isSparse {
+	if err := writeParts(file, entry.Parts(header), content, isSparse, uncached); err != nil || !isSparse {
 		return err
 	}
 	return file.Truncate(header.Size)
@@ -23,6 +25,8 @@ const (
 	bufferSize = 256 << 10
 	// writebackSize is how many bytes are written before the disk is asked to begin with them.
 	writebackSize = 8 << 20
+	// cachedSize is how many of the last bytes of an uncached file stay in the page cache, until the disk has written them.
+	cachedSize = 4 * writebackSize
 	// holeSize is the unit in which the zeros of a sparse file become holes.
 	holeSize = 4096
 )
@@ -31,6 +35,10 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
 // WriteParts writes content to parts of a file. With skipZeros, those must be holes, and stay so where content has zeros.
 func WriteParts(file *os.File, parts entry.Extents, content io.Reader, skipZeros bool) error {
+	return writeParts(file, parts, content, skipZeros, false)
+}
+
+func writeParts(file *os.File, parts entry.Extents, content io.Reader, skipZeros, uncached bool) error {
 	buffer := buffers.Get().(*[bufferSize]byte)
 	defer buffers.Put(buffer)
 
@@ -43,8 +51,14 @@ func WriteParts(file *os.File, parts entry.Extents, content io.Reader, skipZeros
 			if err := writeAt(file, data, offset, skipZeros); err != nil {
 				return err
 			}
-			if end := offset + bufferSize; (end-part.Offset)%writebackSize == 0 {
-				disk.StartWriteback(file, end-writebackSize, writebackSize)
+
+			end := offset + bufferSize
+			if (end-part.Offset)%writebackSize != 0 {
+				continue
+			}
+			disk.StartWriteback(file, end-writebackSize, writebackSize)
+			if uncached && end > cachedSize {
+				_ = unix.Fadvise(int(file.Fd()), 0, end-cachedSize, unix.FADV_DONTNEED) // it drops only what the disk has
 			}
 		}
 	}

@@ -22,6 +22,10 @@ import (
 // time and inherit no ACL. It is not for concurrent use.
 type Extractor struct {
 	Root *beneath.Root
+	// Uncached makes a large file reuse a few pages of the page cache. That is faster than filling new ones, and leaves the cache
+	// to running pods, but the file's first reader must wait for the disk.
+	Uncached bool
+
 	disk string // the path of Root
 	dirs []*tar.Header
 
@@ -139,7 +143,7 @@ func (x *Extractor) completeFile(f *os.File, header *tar.Header, content io.Read
 	if err != nil {
 		return err
 	}
-	if err := writeContent(f, header, content); err != nil {
+	if err := writeContent(f, header, content, x.Uncached); err != nil {
 		return errors.Join(err, file.Close())
 	}
 	return errors.Join(x.SetAttributes(file, header), file.Close())

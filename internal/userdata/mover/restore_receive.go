@@ -48,7 +48,7 @@ type writtenCopy struct {
 func (r *Restore) write(c *Incoming, dir string) (delta.Filler, error) {
 	var written atomic.Int64
 	replica := delta.Replica{
-		Dir: dir, FS: r.FS, Reserve: diskspace.Reserve(c.target.Reserve),
+		Dir: dir, FS: r.FS, Reserve: diskspace.Reserve(c.target.Reserve), Uncached: true,
 		Progress: func(size int64) { written.Add(size) },
 	}
 	files, err := replica.Fill(r.ctx)

@@ -45,6 +45,7 @@ func (n *Node) stage(ctx context.Context, c *running, r control.TransferRequest)
 		}
 		staged := &stagedCopy{request: r}
 		staged.replica = delta.Replica{Reserve: c.Reserve(), FS: c.FS, Progress: func(size int64) { s.received.Add(size) }}
+		staged.replica.Uncached = !r.Offer.Exists // the pods of a move wait for their data, and keep a warm cache
 		staged.replica.Applied = func(last bool) { staged.complete = last }
 		if err := add(s, s.copies, r.Volume, staged); err != nil {
 			return err
