@@ -13,6 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/proa-project/proa/internal/cli/command"
+	"github.com/proa-project/proa/internal/cluster/state/datadir"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
+	"github.com/proa-project/proa/internal/sys/advice"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/userdata/usage"
 )
@@ -42,16 +45,41 @@ func (h onHost) VolumeList(ctx context.Context, opts command.VolumeListOptions, 
 	if err := printVolumes(h.out, overview.Volumes, time.Now()); err != nil {
 		return err
 	}
-	printFound(h.out, overview.Volumes)
+	if err := printCopies(h.out, overview.Copies, datadir.Reader(access.LocalStatus.DataDir)); err != nil {
+		return err
+	}
 	return printUnowned(h.out, overview.Unowned)
 }
 
-func printFound(w io.Writer, rows []usage.Row) {
-	for _, r := range rows {
-		for _, node := range r.FoundOn {
-			fmt.Fprintf(w, "\nNode %s has data of claim %s. To use it, run: proa volume move %[2]s --to %[1]s\n", node, r.Claim)
+func printCopies(w io.Writer, copies []usage.Copy, reader advice.Reader) error {
+	if len(copies) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w, "\nThese copies of claims are not in use, and may have writes that exist nowhere else:")
+	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(t, "CLAIM\tNODE\tUSED\tLAST WRITE\tPATH")
+	var commands string
+	for _, c := range copies {
+		used, written := "-", "-"
+		if c.Known() {
+			used = bytesText(int64(c.Bytes))
+		}
+		if !c.Modified.IsZero() {
+			written = c.Modified.Local().Format(time.DateTime)
+		}
+		printRow(t, c.CopyOf, c.Node, used, written, c.Path)
+		if c.CanSwitch {
+			commands += "  " + reader.Line(advice.Run(volumeusage.SwitchArgs(c.CopyOf, c.Node))) + "\n"
 		}
 	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+
+	if commands != "" {
+		fmt.Fprint(w, "To switch a claim to its copy, and keep its present data too, run:\n", commands)
+	}
+	return nil
 }
 
 func printVolumes(w io.Writer, rows []usage.Row, now time.Time) error {

@@ -30,6 +30,13 @@ func (h owner) VolumeMove(ctx context.Context, opts command.VolumeMoveOptions, c
 		return err
 	}
 
+	switch {
+	case opts.UseExisting:
+		cluster.Existing = mover.UseExisting
+	case opts.Overwrite:
+		cluster.Existing = mover.SetAsideExisting
+	}
+
 	move := cluster.Move
 	if opts.All {
 		move = cluster.MoveAll
@@ -44,6 +51,9 @@ func (h owner) VolumeMove(ctx context.Context, opts command.VolumeMoveOptions, c
 		switch {
 		case m.From == m.To:
 			fmt.Fprintf(h.out, "%s is on node %s\n", m.Claim, m.To)
+		case m.IsKept:
+			fmt.Fprintf(h.out, "%s now has the copy on node %s, which was last written at %s; node %s keeps the previous data\n",
+				m.Claim, m.To, m.Modified.Local().Format(time.DateTime), m.From)
 		case m.Found:
 			fmt.Fprintf(h.out, "%s now has the data that was on node %s, because node %s had none; it was last changed at %s\n",
 				m.Claim, m.To, m.From, m.Modified.Local().Format(time.DateTime))

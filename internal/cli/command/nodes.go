@@ -106,7 +106,10 @@ func (t *Tree) nodeRemove() *cobra.Command {
 		Short:   "Remove a node, and revoke its certificate",
 		Long: `Revoke a node's certificate, and delete its pods and its Node. A local node is stopped,
 and its data directory is deleted. An agent on another host keeps its data. Pods get their
-grace periods. To respect disruption budgets, run "kubectl drain" first.`,
+grace periods. To respect disruption budgets, run "kubectl drain" first.
+
+An agent that does not confirm that its pods with claims have stopped is removed only
+after you have turned its host off, and given it the taint node.kubernetes.io/out-of-service.`,
 		Example:     "  proa node remove worker-2",
 		Annotations: Declare(Stops, TakesLocalNodes),
 		Args:        cobra.MinimumNArgs(1),

@@ -44,7 +44,9 @@ backups, or a copy of the prefix, is restored in the same way.
 
 With --namespace or --claim, restore only that into the running cluster, from the
 latest backup that has it. What exists is kept, and no pod starts before its data is
-complete. If the command is interrupted, repeat it.
+complete. If the command is interrupted, repeat it. --to-node takes claims from a node
+that does not respond only after you have turned its host off, and given the node the
+taint node.kubernetes.io/out-of-service.
 
 To restore the whole cluster, stop it first with "proa down". That works on any host;
 the node keeps its name. The previous files are set aside in the data directory, as
@@ -86,7 +88,8 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
 	cmd.MarkFlagsMutuallyExclusive("settings", "volumes")
 	cmd.MarkFlagsMutuallyExclusive("volumes-dir", "export")
 	cmd.Flags().BoolVar(&opts.Force, "force", false,
-		"restore even if other servers of the cluster are running, undo restores out of order, or stop pods that cannot be evicted")
+		"restore even if other servers of the cluster are running, or undo restores out of order; "+
+			"with --overwrite, stop pods that cannot be evicted; otherwise, with --to-node, declare that the claims' hosts are off")
 	opts.addPartFlags(cmd)
 	return cmd
 }

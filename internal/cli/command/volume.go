@@ -24,8 +24,8 @@ func (t *Tree) volumeList() *cobra.Command {
 		Aliases: []string{"list"},
 		Short:   "List claims with their nodes, sizes and last backups",
 		Long: `List the claims of all namespaces, with their nodes, their used and requested sizes,
-and the age of their last consistent backup. Volumes without a claim follow, and then
-the directories on the nodes that no volume owns.`,
+and the age of their last consistent backup. Volumes without a claim follow, then the
+copies of claims that are not in use, and the directories that no volume owns.`,
 		Example: `  proa volume ls
   proa volume ls -o json`,
 		Annotations: Declare(Reads),

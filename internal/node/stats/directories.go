@@ -47,7 +47,7 @@ func (m *meter) fill(dirs []volumeusage.Directory, at time.Time) (current bool) 
 	m.count.Store(int64(len(dirs)))
 	reads := map[string]func() volumeusage.Usage{}
 	for _, d := range dirs {
-		reads[d.Path] = func() volumeusage.Usage { return m.measure(d.Path) }
+		reads[d.Path] = func() volumeusage.Usage { return m.measure(d) }
 	}
 
 	current = m.samples.isCurrent(reads, at)
@@ -58,9 +58,9 @@ func (m *meter) fill(dirs []volumeusage.Directory, at time.Time) (current bool) 
 	return current
 }
 
-func (m *meter) measure(path string) volumeusage.Usage {
+func (m *meter) measure(d volumeusage.Directory) volumeusage.Usage {
 	usage := volumeusage.Usage{Measured: time.Now()}
-	dir, err := m.open(path)
+	dir, err := m.open(d.Path)
 	if err != nil {
 		usage.Problem = err.Error()
 		return usage
@@ -76,7 +76,26 @@ func (m *meter) measure(path string) volumeusage.Usage {
 	usage.Inodes = used.Inodes
 	var node syscall.Stat_t
 	usage.OnNodeDisk = syscall.Stat(m.dataDir, &node) == nil && node.Dev == dir.Info().Sys().(*syscall.Stat_t).Dev
+	if d.CopyOf != "" {
+		usage.Modified = lastWrite(d.Path)
+	}
 	return usage
+}
+
+// lastWrite returns the latest modification time in an entry of the storage directory, as far as that can be read.
+func lastWrite(path string) (last time.Time) {
+	dir, err := volumelink.Resolve(path)
+	if err != nil {
+		return last
+	}
+	_ = beneath.Walk(context.Background(), dir, func(file *beneath.Handle) error {
+		// A pod chooses its files' times, and JSON has no encoding for some.
+		if at := file.Info().ModTime(); at.After(last) && at.Year() < 9999 {
+			last = at
+		}
+		return nil
+	})
+	return last
 }
 
 func openStored(path string) (*beneath.Handle, error) {

@@ -45,8 +45,10 @@ type Cluster struct {
 	Servers []string
 	Probe   func(ctx context.Context, server string) error
 	// Force stops the pods even if they have no controller, a disruption budget forbids it, or they do not fit the target.
-	Force  bool
-	Notify notice.Func
+	Force bool
+	// Existing is what Move does if the target has a copy of a claim.
+	Existing Existing
+	Notify   notice.Func
 }
 
 // command is one call of Move, or one Restore. It reads each claim and volume when it needs them, and so takes linear time.
@@ -129,6 +131,8 @@ type binding struct {
 	key    string // NAMESPACE/NAME
 	claim  *v1.PersistentVolumeClaim
 	volume *userdata.Volume
+	// needsNoSource means that the claim can move although its node has left the cluster.
+	needsNoSource bool
 }
 
 // fencePollInterval is how often a command looks at a volume that another has fenced.

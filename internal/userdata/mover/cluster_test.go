@@ -22,6 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/relocation"
 	"github.com/proa-project/proa/internal/userdata/datatest"
 	"github.com/proa-project/proa/internal/userdata/disk"
+	"github.com/proa-project/proa/internal/userdata/mover"
 )
 
 // cluster has real nodes and a real controller for fences, on a fake clock. The namespace "shop" has a database, whose pod
@@ -33,11 +34,14 @@ type cluster struct {
 	trial      *datatest.Trial
 	nodes      map[string]*node
 	background sync.WaitGroup
+	existing   mover.Existing // for all moves
 
 	// The API's mutex guards these.
 	podsCreated int
-	rows        string // those that the database has acknowledged
-	restoring   bool   // it may start with backupRows instead
+	rows        string  // those that the database has acknowledged
+	restoring   bool    // it may start with backupRows instead
+	otherRows   string  // or with those of another copy
+	keepers     []*node // the nodes that may have such a copy
 }
 
 // network is the route that copies must take.
@@ -141,7 +145,7 @@ func (c *cluster) runPods() {
 func (c *cluster) stepPod() (isRunning bool) {
 	pod := get[v1.Pod](c.api, podKey)
 	if pod != nil && pod.DeletionTimestamp != nil {
-		if n := c.nodes[pod.Spec.NodeName]; n != nil {
+		if n := c.nodes[pod.Spec.NodeName]; n != nil && !n.isOff.Load() {
 			c.addRow(n, "stopped")
 			n.mounted = nil
 		}
@@ -184,7 +188,7 @@ func (c *cluster) startPod(pod *v1.Pod) (started bool) {
 			return false
 		}
 		rows, err := os.ReadFile(n.path(volume.Name) + "/rows")
-		if err != nil {
+		if err != nil || n.isOff.Load() {
 			return false
 		}
 		on = n
@@ -194,6 +198,10 @@ func (c *cluster) startPod(pod *v1.Pod) (started bool) {
 
 	if c.restoring && found[0] == backupRows {
 		c.rows = backupRows
+	}
+	if found[0] == c.otherRows {
+		c.otherRows = c.rows
+		c.rows = found[0]
 	}
 	if found[0] != c.rows || found[1] != c.rows {
 		c.Errorf("the pod starts on node %s with %q, but has acknowledged %q", on.name, found, c.rows)
@@ -248,6 +256,9 @@ func (c *cluster) check(isFinished bool) (podsNode string) {
 			continue
 		}
 		expected[n.path(volume.Name)] = true
+		for _, keeper := range c.keepers {
+			expected[keeper.path(volume.Name)] = true
+		}
 		spare := c.nodes[volume.Annotations[relocation.SpareCopy]]
 		if spare != nil {
 			expected[spare.path(volume.Name)] = true

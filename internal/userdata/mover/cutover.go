@@ -134,7 +134,7 @@ func (c *cutover) completeCopies() error {
 // checkSource fails if a pod has got the claim's present copy after all, so that the new one may lack its writes.
 func (c *cutover) checkSource(cp *newCopy) error {
 	if cp.from == "" {
-		return nil
+		return c.checkOff(cp)
 	}
 	state, err := c.ask(c.ctx, cp.from, control.DescribeVolume, cp.volume.Name)
 	if err == nil && state.InUse {
@@ -154,10 +154,15 @@ func (c *cutover) verify() error {
 			return err
 		}
 		state, err := c.ask(c.ctx, cp.to.Name, control.InstallVolume, cp.volume.Name)
-		if err == nil && !state.Exists {
+		switch {
+		case err != nil:
+			return err
+		case !state.Exists:
 			return fmt.Errorf("node %s no longer has the data of claim %s", cp.to.Name, cp.claim)
+		case state.InUse:
+			return fmt.Errorf("a pod on node %s still uses its copy of claim %s", cp.to.Name, cp.claim)
 		}
-		return err
+		return nil
 	})
 }
 

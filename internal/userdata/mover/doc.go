@@ -13,5 +13,8 @@
 //	lift      the new ones        the pods start; a source keeps its spare copy until the command is repeated
 //	discard   the new ones
 //
+// A move can instead switch claims to the copies that the target already has (existing.go). It then stages and discards nothing.
+// Claims leave a node that does not respond only once its host is declared to be off (lost.go).
+//
 // Nothing is locked before the fences. If two moves want the same claims, the one that loses starts again.
 package mover

@@ -22,8 +22,8 @@ type Moved struct {
 	Claim    string // NAMESPACE/NAME
 	From, To string // the same if the claim was there already
 	Size     int64  // bytes
-	// Found means that From lacked the claim's data, so that the claim now has the copy that To had.
-	Found bool
+	// Found means that the claim now has the copy that To had. From then had no data, unless IsKept is set.
+	Found, IsKept bool
 	// Modified is when a copy that was found was last changed.
 	Modified time.Time
 }
@@ -104,7 +104,11 @@ const maxAttempts = 3
 // moveClaim moves the group of a claim.
 func (m move) moveClaim(ctx context.Context, key string) error {
 	for attempt := 1; ; attempt++ {
-		g, err := groupOf(key, m.pods.usersOf, func(key string) (binding, error) { return m.read(ctx, key) })
+		g, err := groupOf(key, m.pods.usersOf, func(key string) (binding, error) {
+			b, err := m.read(ctx, key)
+			b.needsNoSource = m.Existing == UseExisting
+			return b, err
+		})
 		if err != nil {
 			return err
 		}
@@ -161,8 +165,8 @@ func (m move) moveGroup(ctx context.Context, g group) (committed bool, _ error) 
 			errs = append(errs, fmt.Errorf("it is on node %s, but its old copy is not deleted; repeat the command: %w", m.to.Name, err))
 		}
 		m.report(Moved{
-			Claim: cp.claim, From: cp.from, To: m.to.Name, Size: cp.offer.Bytes,
-			Found: cp.from != m.to.Name && !cp.isStaged(), Modified: cp.target.Modified,
+			Claim: cp.claim, From: cmp.Or(cp.from, cp.keepsOld), To: m.to.Name, Size: cp.offer.Bytes,
+			Found: cp.from != m.to.Name && !cp.isStaged(), IsKept: cp.keepsOld != "", Modified: cp.target.Modified,
 		})
 	}
 	last.awaitReplacements(ctx)
@@ -173,6 +177,9 @@ func (m move) moveGroup(ctx context.Context, g group) (committed bool, _ error) 
 func (m move) checkPods(ctx context.Context, g group) error {
 	if again := g.podsOnTarget(); len(again) > 0 && !m.Force {
 		const otherwise = "To move its data anyway, add --force"
+		if m.Existing == UseExisting {
+			inService(again)
+		}
 		fit, err := m.Fit(ctx, control.FitRequest{Node: m.to.Name, Pods: again})
 		if err != nil {
 			return fmt.Errorf("cannot tell whether its pods could start on node %s: %w. %s", m.to.Name, err, otherwise)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/kube/relocation"
@@ -19,6 +18,10 @@ func (m move) transfer(ctx context.Context, last *cutover) error {
 	}
 	o := m.newOperation(ctx)
 	defer o.end()
+	last.operation = o
+	if m.Existing == UseExisting {
+		return m.switchCopies(last)
+	}
 
 	var staged []*newCopy
 	for _, cp := range last.copies {
@@ -43,7 +46,6 @@ func (m move) transfer(ctx context.Context, last *cutover) error {
 		return o.explain(err)
 	}
 
-	last.operation = o
 	last.complete = func() error {
 		o.Notify.Stagef("Copying the last changes")
 		_, err := o.passAll(staged, false, true)
@@ -63,7 +65,7 @@ func (m move) checkFound(copies []*newCopy) error {
 		found = append(found, cp.claim)
 		if !slices.Contains(m.named, cp.claim) {
 			unnamed = append(unnamed, fmt.Sprintf("node %s lacks the data of claim %s, and node %s has a copy that was last changed at %s",
-				cp.from, cp.claim, m.to.Name, cp.target.Modified.Local().Format(time.DateTime)))
+				cp.from, cp.claim, m.to.Name, timeText(cp.target.Modified)))
 		}
 	}
 	if len(unnamed) == 0 {
@@ -99,6 +101,11 @@ func (o *operation) prepareMove(cp *newCopy) (err error) {
 	cp.annotations = map[string]string{relocation.SpareCopy: cp.from}
 	if err := o.stage(cp); err != nil {
 		return err
+	}
+	if o.Existing != SetAsideExisting {
+		if err := o.checkExisting(cp); err != nil {
+			return err
+		}
 	}
 	o.routeMove(cp)
 	o.Notify.Stagef("Copying %s (%s) from node %s to node %s", cp.claim, bytesText(cp.offer.Bytes), cp.from, cp.to.Name)

@@ -36,7 +36,7 @@ func (b binding) whyImmovable() error {
 		return fmt.Errorf("claim %s cannot move: it is deleted when its pod stops", b.key)
 	case len(b.volume.Nodes) > 1:
 		return fmt.Errorf("claim %s cannot move: several nodes have the hostname label of its volume", b.key)
-	case len(b.volume.Nodes) == 0:
+	case len(b.volume.Nodes) == 0 && !b.needsNoSource:
 		return fmt.Errorf("claim %s cannot move: its node %s is not in the cluster; use `proa restore SOURCE --claim %[1]s --to-node NODE`",
 			b.key, b.volume.Node)
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -25,6 +26,7 @@ type node struct {
 	layout  layout.Layout
 	mounted []string // the volumes of its pod, which outlives its process; the API's mutex guards it
 
+	isOff     atomic.Bool // its host
 	process   *datatest.Process
 	transfers *transfer.Node
 }
@@ -70,6 +72,9 @@ func (c connection) served(ctx context.Context) context.Context {
 
 func request[T any](ctx context.Context, c connection, step string, do func(context.Context) (T, error)) (T, error) {
 	return datatest.Request(ctx, c.from, step+" on "+c.to.name, func() (result T, err error) {
+		if c.to.isOff.Load() {
+			return result, errDown
+		}
 		if !c.to.process.IsKilled() {
 			result, err = do(c.served(ctx))
 		}
@@ -136,7 +141,7 @@ func (c *cluster) command() (*datatest.Process, mover.Cluster) {
 	p := c.trial.Start(c.Context(), "command")
 	client := c.client(p)
 	return p, mover.Cluster{
-		API: client, Deliver: c.deliverFrom(p), FS: p.FS(),
+		API: client, Deliver: c.deliverFrom(p), FS: p.FS(), Existing: c.existing,
 		Node:     func(name string) control.Transfers { return connection{p, c.nodes[name]} },
 		IsOnHost: func(string) bool { return c.network == oneHost },
 		Fit:      func(context.Context, control.FitRequest) (control.Fit, error) { return control.Fit{Known: true}, nil },

@@ -24,6 +24,10 @@ type operation struct {
 	background sync.WaitGroup
 	// received has an entry for each node with a session: the number of bytes that it has received.
 	received map[string]*atomic.Int64
+
+	// declaresOff means that the user has declared the hosts of all silent nodes to be off.
+	declaresOff bool
+	warned      sync.Map // the nodes that warnOff has named
 }
 
 func (c *command) newOperation(ctx context.Context) *operation {
@@ -79,6 +83,10 @@ type newCopy struct {
 	// from is the node on which pods may use the claim's copy, or "" if that is lost, or the claim has none.
 	from string
 	to   *v1.Node
+	// off are the nodes that may have pods of the claim, but whose hosts are declared to be off.
+	off []string
+	// keepsOld is a node that keeps the data that the claim had, and not as a spare copy.
+	keepsOld string
 	// annotations are set when the copy becomes the claim's, as in relocation.Plan.
 	annotations map[string]string
 

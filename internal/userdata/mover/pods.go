@@ -82,7 +82,13 @@ const (
 func (c *cutover) stopPods() error {
 	c.stopped = map[types.UID]*v1.Pod{}
 	began := time.Now()
+	if err := each(c.copies, c.checkOff); err != nil {
+		return err
+	}
 	for _, cp := range c.copies {
+		if err := c.deleteAbandoned(cp); err != nil {
+			return err
+		}
 		if err := c.stopUsers(cp); err != nil {
 			return err
 		}
@@ -146,7 +152,7 @@ func (c *cutover) awaitUnused(cp *newCopy, deadline time.Time) error {
 }
 
 // deleteStranded deletes the pods that are on another node than their claim now is, so that their controllers replace
-// them. A lost node never confirms a deletion, so that is immediate for its pods.
+// them. That is immediate if the claim had no data that a pod could use.
 func (c *command) deleteStranded(ctx context.Context, cp *newCopy) (err error) {
 	for _, pod := range c.pods.usersOf(cp.claim) {
 		switch {

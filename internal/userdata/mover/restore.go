@@ -38,10 +38,9 @@ type Restore struct {
 // Incoming is the data for a claim that a Restore has accepted.
 type Incoming struct {
 	newCopy
-	wanted   *v1.PersistentVolumeClaim
-	live     *v1.PersistentVolumeClaim // nil if it must be created
-	isNew    bool                      // the volume must be created
-	keepsOld string                    // a node that keeps the data that the claim had
+	wanted *v1.PersistentVolumeClaim
+	live   *v1.PersistentVolumeClaim // nil if it must be created
+	isNew  bool                      // the volume must be created
 
 	// Missing, if set before Finish, is why the backup lacks the data. A new claim then waits for it, and any other is unchanged.
 	Missing string
@@ -70,6 +69,7 @@ func (c Cluster) BeginRestore(ctx context.Context, options RestoreOptions) (*Res
 		return nil, err
 	}
 	r := &Restore{operation: cmd.newOperation(ctx), options: options}
+	r.declaresOff = c.Force && !options.Overwrite // with that, the flag is about evictions
 	if options.ToNode != "" {
 		if _, err := r.target(options.ToNode); err != nil {
 			r.Close()
@@ -111,7 +111,8 @@ func (r *Restore) Finish() error {
 
 	for _, c := range r.claims {
 		if c.keepsOld != "" && c.Missing == "" {
-			r.Notify.Infof("%s: node %s keeps its previous data, in storage/%s", c.claim, c.keepsOld, c.volume.Name)
+			r.Notify.Infof("%s: node %s keeps its previous data. While that node is up, %s switches back to it",
+				c.claim, c.keepsOld, switchCommand(c.claim, c.keepsOld))
 		}
 	}
 	for _, text := range r.leftBehind(last.copies) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,12 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
-	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
-	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/relocation"
-	"github.com/proa-project/proa/internal/sys/pace"
 	"github.com/proa-project/proa/internal/userdata"
 )
 
@@ -68,6 +64,11 @@ func (r *Restore) Add(wanted *v1.PersistentVolumeClaim, saved userdata.Volume) (
 	if c.isNew && c.target.Exists {
 		return nil, fmt.Errorf("node %s has a directory %s that no volume owns: move it away, or delete the claim", c.to.Name, c.volume.Name)
 	}
+	if !r.options.Overwrite && c.to.Name != node {
+		if err := r.checkExisting(&c.newCopy); err != nil {
+			return nil, r.explain(err)
+		}
+	}
 	r.routeRestore(&c.newCopy)
 	r.claims = append(r.claims, c)
 	return c, nil
@@ -114,15 +115,14 @@ func (r *Restore) planReplacement(c *Incoming, volume *userdata.Volume) error {
 	if volume.Place != userdata.InStorage || len(volume.Nodes) > 1 {
 		return KeptError{Reason: "its volume " + volume.Name + " is not one that proa has provisioned on one node"}
 	}
-	state, isLost, err := r.examine(volume)
+	state, isSilent, err := r.examine(volume)
 	switch {
 	case err != nil:
 		return err
-	case isLost && r.options.ToNode == "":
-		return KeptError{Reason: "its node " + volume.Node + " is down: to restore it on another, add --to-node"}
-	case isLost:
-		c.keepsOld = volume.Node
-		return nil
+	case isSilent && r.options.ToNode == "":
+		return KeptError{Reason: "its node " + volume.Node + " does not respond: if that host is lost, choose another node with --to-node"}
+	case isSilent:
+		return r.abandon(&c.newCopy, volume)
 	case !state.InUse && (!state.Exists || missingdata.Reason(c.live) != ""):
 		return nil
 	case r.options.Overwrite:
@@ -134,32 +134,5 @@ func (r *Restore) planReplacement(c *Incoming, volume *userdata.Volume) error {
 	return KeptError{
 		Reason:     "it has data on node " + volume.Node + ": to replace that and set it aside, add --overwrite",
 		IsRestored: volume.Object.Annotations[relocation.RestoredFrom] == r.options.Backup && isInPlace,
-	}
-}
-
-// lossTimeout exceeds the time in which the cluster notices that a node is down.
-const lossTimeout = 90 * time.Second
-
-// examine asks a volume's node. That is lost if it has left the cluster, or neither responds nor is Ready.
-func (r *Restore) examine(volume *userdata.Volume) (state control.TransferState, isLost bool, err error) {
-	if len(volume.Nodes) == 0 {
-		return state, true, nil
-	}
-	for start, attempt := time.Now(), 0; ; attempt++ {
-		state, err = r.ask(r.ctx, volume.Node, control.InstallVolume, volume.Name)
-		if err == nil || errors.Is(err, control.ErrNoTransfers) || errors.As(err, new(control.TransferError)) {
-			return state, false, err
-		}
-		node, getErr := r.API.CoreV1().Nodes().Get(r.ctx, volume.Node, metav1.GetOptions{})
-		if getErr != nil || !nodemeta.IsReady(node) {
-			return state, getErr == nil, getErr
-		}
-
-		if attempt == 0 {
-			r.Notify.Stagef("Node %s does not respond, but is still Ready: waiting for either to change", volume.Node)
-		}
-		if time.Since(start) > lossTimeout || !pace.Sleep(r.ctx, time.Second) {
-			return state, false, err
-		}
 	}
 }

@@ -48,6 +48,7 @@ func TestATargetThatIsRolledBackKeepsTheCommittedCopy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, trial, oneHost)
 			b := c.nodes["b"]
+			c.existing = mover.SetAsideExisting
 			const outdated = "outdated"
 			for _, name := range claims {
 				datatest.Write(t, b.path("pvc-"+name)+"/rows", outdated)

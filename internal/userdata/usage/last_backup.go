@@ -12,11 +12,9 @@ import (
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/userdata/archive"
 )
-
-// lastBackupAnnotation has the start time of the last backup with a consistent copy of a PersistentVolume.
-const lastBackupAnnotation = "proa.dev/last-backup"
 
 // NoteBackup records a backup that is complete in its storage in the volumes of which it has a consistent copy. It does
 // nothing on an agent.
@@ -29,7 +27,8 @@ func NoteBackup(ctx context.Context, c *connect.Cluster, began time.Time, record
 		return err
 	}
 
-	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, lastBackupAnnotation, began.UTC().Format(time.RFC3339))
+	at := began.UTC().Format(time.RFC3339)
+	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, volumeusage.LastBackupAnnotation, at)
 	for _, claim := range records {
 		if claim.State != archive.Consistent {
 			continue
@@ -46,6 +45,6 @@ func NoteBackup(ctx context.Context, c *connect.Cluster, began time.Time, record
 
 // lastBackup returns the time that NoteBackup has recorded, or zero.
 func lastBackup(volume *v1.PersistentVolume) time.Time {
-	at, _ := time.Parse(time.RFC3339, volume.Annotations[lastBackupAnnotation])
+	at, _ := time.Parse(time.RFC3339, volume.Annotations[volumeusage.LastBackupAnnotation])
 	return at
 }

@@ -2,13 +2,14 @@ package usage
 
 import (
 	"context"
+	"path"
 	"slices"
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/userdata/archive"
 )
 
-// UnownedIn returns the directories that a backup with these records has, although no volume owns them. It omits those of
+// UnownedIn returns the directories that a backup with these records has, although they have no claim's data. It omits those of
 // a node that does not respond.
 func UnownedIn(ctx context.Context, c *connect.Cluster, records []archive.Record) []Unowned {
 	nodes := []string{c.LocalStatus.Node}
@@ -18,5 +19,11 @@ func UnownedIn(ctx context.Context, c *connect.Cluster, records []archive.Record
 		}
 	}
 	usage, _ := measure(ctx, c, nodes)
-	return slices.DeleteFunc(join(nil, nil, usage).Unowned, func(d Unowned) bool { return d.SetAside })
+
+	// A node of an earlier release does not report which of its directories are copies of a claim.
+	isRecorded := map[string]bool{}
+	for _, record := range records {
+		isRecorded[record.Volume] = record.Name != ""
+	}
+	return slices.DeleteFunc(join(nil, nil, usage).Unowned, func(d Unowned) bool { return d.SetAside || isRecorded[path.Base(d.Path)] })
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -22,7 +23,9 @@ import (
 type Overview struct {
 	// Volumes has each claim, and then each PersistentVolume without a claim.
 	Volumes []Row `json:"volumes"`
-	// Unowned has the nodes' directories that no volume owns.
+	// Copies has the directories with data of a claim that does not use them.
+	Copies []Copy `json:"copies"`
+	// Unowned has the nodes' other directories that no volume owns.
 	Unowned []Unowned `json:"unowned"`
 	// Unreachable has the errors of the nodes whose usage is unknown.
 	Unreachable map[string]string `json:"unreachable,omitempty"`
@@ -40,12 +43,18 @@ type Row struct {
 	Used       *uint64   `json:"usedBytes,omitempty"` // nil if unknown
 	Measured   time.Time `json:"measured,omitzero"`
 	LastBackup time.Time `json:"lastBackup,omitzero"` // the start of the last one with a consistent copy
-	// FoundOn are the other nodes that have a directory of the volume, if its data is missing.
-	FoundOn []string `json:"foundOn,omitempty"`
 }
 
 // DataMissing is the Status of a claim that waits for its data (see package missingdata).
 const DataMissing = "DataMissing"
+
+// Copy is a directory with data of the claim CopyOf, which uses another or is gone. It may have writes that exist nowhere else.
+type Copy struct {
+	Node string `json:"node"`
+	volumeusage.Directory
+	// CanSwitch means that a move can give it to the claim, whose volume it is named after.
+	CanSwitch bool `json:"canSwitch"`
+}
 
 // Unowned is a directory that no volume owns.
 type Unowned struct {
@@ -105,7 +114,7 @@ func measure(ctx context.Context, c *connect.Cluster, nodes []string) (map[strin
 
 // join combines the objects with the directories of each node.
 func join(volumes []userdata.Volume, claims []v1.PersistentVolumeClaim, usage map[string][]volumeusage.Directory) Overview {
-	o := Overview{Volumes: []Row{}, Unowned: []Unowned{}}
+	o := Overview{Volumes: []Row{}, Copies: []Copy{}, Unowned: []Unowned{}}
 	unbound := map[types.UID]*v1.PersistentVolumeClaim{}
 	for i := range claims {
 		unbound[claims[i].UID] = &claims[i]
@@ -131,24 +140,28 @@ func join(volumes []userdata.Volume, claims []v1.PersistentVolumeClaim, usage ma
 		return cmp.Or(cmp.Compare(a.Claim, b.Claim), cmp.Compare(a.Volume, b.Volume))
 	})
 
-	o.addUnowned(usage)
+	o.addUnused(usage)
 	return o
 }
 
-// addUnowned adds each directory that no volume owns, to the row of a claim that lacks it, or else to Unowned.
-func (o *Overview) addUnowned(usage map[string][]volumeusage.Directory) {
-	lacking := map[string]*Row{}
-	for i, row := range o.Volumes {
-		if row.Status == DataMissing {
-			lacking[row.Claim] = &o.Volumes[i]
-		}
+// addUnused adds each directory that no volume owns to Copies or to Unowned.
+func (o *Overview) addUnused(usage map[string][]volumeusage.Directory) {
+	claimOf := map[string]string{}
+	for _, row := range o.Volumes {
+		claimOf[row.Volume] = row.Claim
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(usage)) {
 		for _, d := range usage[node] {
-			if row := lacking[d.CopyOf]; row != nil && d.IsDataOf(row.Volume) {
-				row.FoundOn = append(row.FoundOn, node)
-			} else if d.Volume == "" {
+			volume := path.Base(d.Path)
+			switch {
+			case d.Volume != "":
+			case d.IsDataOf(volume) && claimOf[volume] != "":
+				d.CopyOf = claimOf[volume] // a node of an earlier release does not report it
+				o.Copies = append(o.Copies, Copy{Node: node, Directory: d, CanSwitch: true})
+			case d.CopyOf != "":
+				o.Copies = append(o.Copies, Copy{Node: node, Directory: d})
+			default:
 				o.Unowned = append(o.Unowned, Unowned{Node: node, Directory: d})
 			}
 		}

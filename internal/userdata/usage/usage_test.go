@@ -38,12 +38,13 @@ func TestEveryClaimAndVolumeHasOneRow(t *testing.T) {
 		volume("retained", "deleted", "m1", v1.VolumeReleased), volume("a", "db", "m1", v1.VolumeBound),
 		volume("b", "lost", "m2", v1.VolumeBound),
 	}
-	volumes[1].Object.Annotations = map[string]string{lastBackupAnnotation: "2027-01-02T03:04:05Z"}
+	volumes[1].Object.Annotations = map[string]string{volumeusage.LastBackupAnnotation: "2027-01-02T03:04:05Z"}
 	used := func(bytes uint64) volumeusage.Usage { return volumeusage.Usage{Measured: time.Now(), Bytes: bytes} }
 
 	overview := join(volumes, claims, map[string][]volumeusage.Directory{
 		"m1": {{Volume: "a", Usage: used(5)}, {Volume: "retained"}, {Path: "/storage/b", CopyOf: "shop/lost"}},
 		"m2": {{Volume: "a", Usage: used(9)}, {Path: "/left", Usage: used(7)}},
+		"m3": {{Path: "/storage/a"}, {Path: "/storage/c", CopyOf: "shop/deleted"}},
 	})
 	var got []string
 	for _, r := range overview.Volumes {
@@ -60,8 +61,12 @@ func TestEveryClaimAndVolumeHasOneRow(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
-	if found := overview.Volumes[2].FoundOn; !slices.Equal(found, []string{"m1"}) {
-		t.Errorf("the lost claim's data was found on %v, want m1", found)
+	var copies []string
+	for _, c := range overview.Copies {
+		copies = append(copies, fmt.Sprint(c.CopyOf, " ", c.Node, " ", c.CanSwitch))
+	}
+	if want := []string{"shop/lost m1 true", "shop/db m3 true", "shop/deleted m3 false"}; !slices.Equal(copies, want) {
+		t.Errorf("got the copies %q, want %q", copies, want)
 	}
 	if u := overview.Unowned; len(u) != 1 || u[0].Node != "m2" || u[0].Path != "/left" || u[0].Bytes != 7 {
 		t.Errorf("the unowned directories are %+v, want /left on m2", u)

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -147,7 +148,13 @@ func (s *movingShop) verifyMoved(to *site.Host) {
 		return nil
 	})
 
-	want := s.db.Acknowledged()
+	s.verifyWrites(s.db.Acknowledged())
+}
+
+// verifyWrites checks that the database has the given writes.
+func (s *movingShop) verifyWrites(writes site.IDSet) {
+	s.Helper()
+	want := maps.Clone(writes)
 	s.Until("the ledger has all writes", func() error {
 		out, err := s.Quietly("kubectl exec postgres-0 -- /databases/postgres list")
 		for id := range strings.FieldsSeq(out) {

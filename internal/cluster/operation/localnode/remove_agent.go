@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/kube/apierr"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/outofservice"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/sys/advice"
@@ -36,11 +37,21 @@ func (c Config) removeAgent(ctx context.Context, r control.NodeRemoval) (mayRun 
 		return nil, err
 	}
 
+	if isUnreachable(node) {
+		if err := c.checkWriters(ctx, node.Name, func(*v1.Pod) bool { return true }); err != nil {
+			return nil, err
+		}
+	}
+
 	// Most pods stop while the Node exists, because the pods of a missing one are deleted by force within a minute. After an
-	// error, the revocation is still due.
+	// error with a pod that has no claim, the revocation is still due.
 	cordon := []byte(`{"spec": {"unschedulable": true}}`)
 	if _, err := c.API.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, cordon, metav1.PatchOptions{}); err == nil {
-		_, _ = c.stopAgentPods(ctx, node, func(pod *v1.Pod) bool { return !returnsToCordonedNode(pod) })
+		isOrdinary := func(pod *v1.Pod) bool { return !returnsToCordonedNode(pod) }
+		_, _ = c.stopAgentPods(ctx, node, isOrdinary)
+		if err := c.checkWriters(ctx, node.Name, isOrdinary); err != nil {
+			return nil, err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -88,6 +99,29 @@ func (c Config) findAgent(ctx context.Context, r control.NodeRemoval) (*v1.Node,
 	return node, nil
 }
 
+func isUnreachable(node *v1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(condition v1.NodeCondition) bool {
+		return condition.Type == v1.NodeReady && condition.Status == v1.ConditionUnknown
+	})
+}
+
+// checkWriters returns an error if one of the selected pods may still write to a claim. The removal would free that claim for
+// the pod's replacement or a restore, and the revoked agent would never learn that it must stop the pod.
+func (c Config) checkWriters(ctx context.Context, name string, selects func(*v1.Pod) bool) error {
+	node, err := c.API.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil || outofservice.IsDeclared(node) {
+		return apierr.IgnoreNotFound(err)
+	}
+	all, err := c.podsOn(ctx, name)
+	for _, pod := range all {
+		if claims := pods.ClaimNames(&pod); len(claims) > 0 && !pods.IsTerminal(&pod) && selects(&pod) {
+			return advice.Errorf("%w. To only revoke its certificate, run %s",
+				outofservice.Error{Node: name, Claim: pod.Namespace + "/" + claims[0]}, advice.Run("credential revoke system:node:"+name))
+		}
+	}
+	return err
+}
+
 // returnsToCordonedNode reports whether a pod's controller would put its replacement on the same node, as a DaemonSet does.
 // Such pods often serve the others, so they stop last.
 func returnsToCordonedNode(pod *v1.Pod) bool {
@@ -103,10 +137,6 @@ func gracePeriodOf(pod *v1.Pod) int64 {
 // stopAgentPods deletes some of an agent's pods, waits for it to stop them unless it is unreachable, and returns those
 // that are left.
 func (c Config) stopAgentPods(ctx context.Context, node *v1.Node, selects func(*v1.Pod) bool) ([]v1.Pod, error) {
-	isUnreachable := slices.ContainsFunc(node.Status.Conditions, func(condition v1.NodeCondition) bool {
-		return condition.Type == v1.NodeReady && condition.Status == v1.ConditionUnknown
-	})
-
 	var deadline time.Time
 	for {
 		running, err := c.podsOn(ctx, node.Name)
@@ -122,7 +152,7 @@ func (c Config) stopAgentPods(ctx context.Context, node *v1.Node, selects func(*
 
 		pending := slices.DeleteFunc(slices.Clone(running), func(pod v1.Pod) bool { return pod.DeletionTimestamp != nil })
 		err = c.deletePods(ctx, pending, gracePeriodOf)
-		if err != nil || isUnreachable || time.Now().After(deadline) || !pace.Sleep(ctx, 200*time.Millisecond) {
+		if err != nil || isUnreachable(node) || time.Now().After(deadline) || !pace.Sleep(ctx, 200*time.Millisecond) {
 			return running, err
 		}
 	}

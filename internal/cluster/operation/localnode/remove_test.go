@@ -21,6 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/kube/fake"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/outofservice"
 )
 
 func TestDeletingANodeSparesPodsThatWereRecreated(t *testing.T) {
@@ -71,6 +72,39 @@ func TestANodeWithAnyDataIsNotRemovedUnasked(t *testing.T) {
 		if err = errors.Join(err, c.deleteVolumes(t.Context(), deleted)); err != nil || !strings.Contains(fmt.Sprint(deleted), want) {
 			t.Errorf("with %s, deleted %v, want %q: %v", file, deleted, want, err)
 		}
+	}
+}
+
+func TestAnAgentThatMayWriteToAClaimIsRemovedOnlyOnceItIsDeclaredOff(t *testing.T) {
+	// A node stays Ready for a while after it has been cut off.
+	for _, ready := range []v1.ConditionStatus{v1.ConditionUnknown, v1.ConditionTrue} {
+		synctest.Test(t, func(t *testing.T) {
+			node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker"}}
+			node.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: ready}}
+			pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: v1.PodSpec{NodeName: "worker"}}
+			claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}
+			pod.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}}}
+			client := fake.NewClientset(node, pod)
+			client.PrependReactor("delete", "pods", func(action clienttesting.Action) (remains bool, _ runtime.Object, _ error) {
+				return *action.(clienttesting.DeleteAction).GetDeleteOptions().GracePeriodSeconds > 0, nil, nil
+			})
+			var isRevoked bool
+			config := Config{API: client, Revoke: func(context.Context, string) error { isRevoked = true; return nil }}
+
+			_, err := config.removeAgent(t.Context(), control.NodeRemoval{Name: "worker"})
+			left, _ := config.podsOn(t.Context(), "worker")
+			if !errors.Is(err, outofservice.Error{Node: "worker", Claim: "shop/data"}) || isRevoked || len(left) != 1 {
+				t.Fatalf("Ready=%s: got %v and %d pods, want a rejection that keeps the pod and the certificate", ready, err, len(left))
+			}
+
+			node.Spec.Taints = []v1.Taint{{Key: v1.TaintNodeOutOfService, Effect: v1.TaintEffectNoExecute}}
+			if _, err := client.CoreV1().Nodes().Update(t.Context(), node, metav1.UpdateOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := config.removeAgent(t.Context(), control.NodeRemoval{Name: "worker"}); err != nil || !isRevoked {
+				t.Errorf("Ready=%s: after the declaration, got %v, want a revocation", ready, err)
+			}
+		})
 	}
 }
 

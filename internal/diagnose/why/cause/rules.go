@@ -17,6 +17,7 @@ var rules = ruleSet{
 		checks(services, servicePortsInUse),
 		describes(claims, claimRule),
 		checks(claims, claimUsage),
+		checks(claims, copiesOfClaim),
 		describes(volumes, volumeRule),
 		describes(deployments, deploymentRule),
 		describes(replicaSets, replicaSetRule),
@@ -56,7 +57,7 @@ var rules = ruleSet{
 		hostedWebhooks,
 		releases,
 		clusterSettings,
-		unownedDirectories,
+		unusedDirectories,
 	},
 	statuses: []statusRule{
 		unscheduled,

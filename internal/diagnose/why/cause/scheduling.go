@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/why/remedy"
 	"github.com/proa-project/proa/internal/diagnose/why/snapshot"
 	podspec "github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/sys/lazyregexp"
 	"github.com/proa-project/proa/internal/sys/typo"
 )
@@ -172,7 +173,11 @@ func pinnedVolumes(e *pass, p *v1.Pod, open []*v1.Node) (text string, move remed
 		if isUsed && !slices.ContainsFunc(open, func(n *v1.Node) bool { return storagehelpers.CheckNodeAffinity(pv, n.Labels) == nil }) {
 			terms, _ := describeTerms(a.Required)
 			text = lines(text, fmt.Sprintf("claim %s is bound to %s, which needs a node with %s", ref.Name, refOf(pv), terms))
-			move = cmp.Or(move, remedy.MoveVolume(pv, open[0], nodes.hints(e, "")))
+			var there []volumeusage.Directory
+			if hasChangedCopies(pv) {
+				there = directoriesOn(e, open[0])
+			}
+			move = cmp.Or(move, remedy.MoveVolume(pv, open[0], nodes.hints(e, ""), there))
 		}
 	}
 	return text, move

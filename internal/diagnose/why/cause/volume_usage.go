@@ -115,27 +115,3 @@ func ownerOf(d volumeusage.Directory) string {
 	}
 	return printable.Word(d.Path)
 }
-
-// unownedDirectories reports what is left of deleted volumes. What a restore has set aside is expected.
-func unownedDirectories(e *pass, namespace string, _ []Finding) (found []Finding) {
-	if namespace != "" {
-		return nil
-	}
-	for _, n := range nodes.hints(e, "") {
-		unowned := keep(directoriesOn(e, n), func(d volumeusage.Directory) bool { return d.Volume == "" && !d.SetAside })
-		if len(unowned) == 0 {
-			continue
-		}
-		found = append(found, Finding{
-			Object: refOf(n), Reason: "UnownedDirectory", Severity: finding.Info, Latent: true,
-			What: "has data that no volume owns, and that backups include",
-			Because: finding.Enumerate(each(unowned, func(d volumeusage.Directory) string {
-				if d.CopyOf != "" {
-					return fmt.Sprintf("%s (%s of claim %s)", printable.Word(d.Path), humanize.IBytes(d.Bytes), printable.Word(d.CopyOf))
-				}
-				return fmt.Sprintf("%s (%s)", printable.Word(d.Path), humanize.IBytes(d.Bytes))
-			})),
-		})
-	}
-	return found
-}

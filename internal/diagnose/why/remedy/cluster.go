@@ -11,7 +11,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/outofservice"
 	"github.com/proa-project/proa/internal/kube/relocation"
+	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -24,22 +26,28 @@ func AvoidDifference(event *v1.Event) Remedy {
 	return give("AvoidDifference", "%s", advice)
 }
 
-// MoveVolume is for a volume of the built-in class that a pod needs on another of the cluster's nodes.
-func MoveVolume(pv *v1.PersistentVolume, to *v1.Node, all []*v1.Node) Remedy {
+// MoveVolume is for a volume of the built-in class that a pod needs on another of the cluster's nodes, or of which that node has
+// a copy among its directories.
+func MoveVolume(pv *v1.PersistentVolume, to *v1.Node, all []*v1.Node, directories []volumeusage.Directory) Remedy {
 	if !relocation.IsBuiltIn(pv) || localpath.IsOnNode(pv, to) {
 		return Remedy{}
 	}
 
 	claim := pv.Spec.ClaimRef.Namespace + "/" + pv.Spec.ClaimRef.Name
-	isUp := func(n *v1.Node) bool {
-		return localpath.IsOnNode(pv, n) && slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool {
-			return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue
-		})
+	if slices.ContainsFunc(directories, func(d volumeusage.Directory) bool { return d.IsDataOf(pv.Name) }) {
+		return give("MoveVolume", "to switch the claim to the copy on node %s, run `proa %s`, which keeps its present data too",
+			to.Name, volumeusage.SwitchArgs(printable.Word(claim), to.Name))
 	}
-	if slices.ContainsFunc(all, isUp) {
+
+	restore := "`proa restore SOURCE --claim " + claim + " --to-node " + to.Name + "`"
+	switch i := slices.IndexFunc(all, func(n *v1.Node) bool { return localpath.IsOnNode(pv, n) }); {
+	case i >= 0 && nodemeta.IsReady(all[i]):
 		return give("MoveVolume", "move the data with `proa volume move %s --to %s`, or let the pod run on its node again", claim, to.Name)
+	case i >= 0 && !outofservice.IsDeclared(all[i]):
+		return give("MoveVolume", "start the volume's node; if that is lost, turn its host off, and run `%s` and %s",
+			outofservice.Command(all[i].Name), restore)
 	}
-	return give("MoveVolume", "start the volume's node; if that is lost, run `proa restore SOURCE --claim %s --to-node %s`", claim, to.Name)
+	return give("MoveVolume", "start the volume's node; if that is lost, run %s", restore)
 }
 
 // RestoreClaim is for a claim that is held because its data is missing. pv is nil if it cannot be read, and holder

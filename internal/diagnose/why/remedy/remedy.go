@@ -90,7 +90,7 @@ var proofs = map[Kind]string{
 	"ReplacePod":       "a StatefulSet waits for an unready pod of an earlier template",
 
 	"AvoidDifference": "proa has recorded something that works only on proa",
-	"MoveVolume":      "a pod's volume is on a node where the pod cannot run",
+	"MoveVolume":      "a pod's volume is on a node where the pod cannot run, or another node has a copy of it",
 	"RestoreClaim":    "proa holds a claim whose data is missing",
 	"RepairCluster":   "a node or server of proa reports a fault of its own",
 }

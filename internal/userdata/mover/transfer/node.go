@@ -152,7 +152,8 @@ func (n *Node) inspect(ctx context.Context, c *running, volume string) (control.
 	}
 
 	err = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
-		if info, err := os.Lstat(path); err == nil && info.ModTime().After(state.Modified) { // the time only informs the user
+		// The time only informs the user. A pod chooses it, and JSON has no encoding for some.
+		if info, err := os.Lstat(path); err == nil && info.ModTime().After(state.Modified) && info.ModTime().Year() < 9999 {
 			state.Modified = info.ModTime()
 		}
 		return ctx.Err()

@@ -47,6 +47,42 @@ a directory without a volume:
   volumes: {one: [*small, {<<: *large, claim: "", volume: "", path: /s/left}, {<<: *large, claim: "", volume: "", path: /replaced, setAside: true}]}
   want: ['info .*one has data that no volume owns, and that backups include: /s/left \(1.0 GiB\) ->']
 
+a host has returned with a copy of a claim:
+  objects:
+  - &restored {<<: *uploads, metadata: {name: data, namespace: ns, uid: data}}
+  - &restoredVolume
+    apiVersion: v1
+    kind: PersistentVolume
+    metadata: {name: pv, annotations: {pv.kubernetes.io/provisioned-by: proa.dev/local-path, proa.dev/copy: X}}
+    spec:
+      local: {path: /d/storage/pv}
+      claimRef: {namespace: ns, name: data, uid: data}
+      nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [two]}]}]}}
+    status: {phase: Bound}
+  - *node
+  volumes: &returned
+    one: [&copy {path: /s/pv, copyOf: ns/data, usedBytes: 1048576, measured: "2026-01-01T00:00:00Z", modified: "2025-12-31T23:00:00Z"}]
+  want: &switchBack
+  - 'warning .*one has another copy of claim ns/data, last written at 2025-12-31 23:00:00 UTC.*`proa volume move ns/data --to one --use-existing`'
+
+a survey has the copy of a claim:
+  objects: [*restored, *restoredVolume, *node]
+  survey: true
+  volumes: *returned
+  want: *switchBack
+
+a node of an earlier release has the copy of a claim:
+  objects: [*restored, *restoredVolume, *node]
+  survey: true
+  volumes: {one: [{<<: *copy, copyOf: "", modified: null}]}
+  want: ['warning .*one has another copy of claim ns/data: .*--use-existing`']
+
+the copy of a claim whose volume is gone:
+  objects: [*node]
+  survey: true
+  volumes: *returned
+  want: ['info .*one has another copy of claim ns/data, last written at .* may have writes that exist nowhere else -> $']
+
 lost data of the built-in class:
   objects:
   - &lost {<<: *uploads, metadata: {name: data, namespace: shop, annotations: {proa.dev/missing-data: it was lost}}}
