@@ -24,7 +24,7 @@ const lossTimeout = 90 * time.Second
 
 // examine asks a volume's node. That is silent if it has left the cluster, or neither responds nor is Ready.
 func (o *operation) examine(volume *userdata.Volume) (state control.TransferState, isSilent bool, err error) {
-	if len(volume.Nodes) == 0 {
+	if len(volume.Nodes) == 0 || slices.Contains(o.silent, volume.Node) {
 		return state, true, nil
 	}
 	for start, attempt := time.Now(), 0; ; attempt++ {
@@ -33,8 +33,12 @@ func (o *operation) examine(volume *userdata.Volume) (state control.TransferStat
 			return state, false, err
 		}
 		node, getErr := o.API.CoreV1().Nodes().Get(o.ctx, volume.Node, metav1.GetOptions{})
-		if getErr != nil || !nodemeta.IsReady(node) {
-			return state, getErr == nil, getErr
+		if getErr != nil {
+			return state, false, getErr
+		}
+		if !nodemeta.IsReady(node) {
+			o.silent = append(o.silent, volume.Node)
+			return state, true, nil
 		}
 
 		if attempt == 0 {

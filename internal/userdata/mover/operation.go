@@ -25,6 +25,8 @@ type operation struct {
 	// received has an entry for each node with a session: the number of bytes that it has received.
 	received map[string]*atomic.Int64
 
+	// silent are the nodes that examine does not ask again, because each request would take its whole timeout.
+	silent []string
 	// declaresOff means that the user has declared the hosts of all silent nodes to be off.
 	declaresOff bool
 	warned      sync.Map // the nodes that warnOff has named

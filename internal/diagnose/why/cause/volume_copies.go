@@ -108,6 +108,7 @@ func otherCopy(e *pass, n *v1.Node, d volumeusage.Directory, pv *v1.PersistentVo
 	if !d.Modified.IsZero() {
 		f.What += ", last written at " + d.Modified.UTC().Format(time.DateTime) + " UTC"
 	}
-	f.Because = fmt.Sprintf("%s (%s) is not in use, and may have writes that exist nowhere else", printable.Word(d.Path), humanize.IBytes(d.Bytes))
+	f.Because = fmt.Sprintf("%s (%s) is not in use, and may have writes that exist nowhere else",
+		printable.Word(d.Path), humanize.IBytes(d.Bytes))
 	return f
 }
