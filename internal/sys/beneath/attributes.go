@@ -18,6 +18,13 @@ func (h *Handle) Chown(uid, gid int) error {
 	return h.wrap("chown", unix.Fchownat(h.fd(), "", uid, gid, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW))
 }
 
+// Owner returns the owner and the group that the inode has now.
+func (h *Handle) Owner() (uid, gid int, _ error) {
+	var stat unix.Stat_t
+	err := unix.Fstat(h.fd(), &stat)
+	return int(stat.Uid), int(stat.Gid), h.wrap("stat", err)
+}
+
 // Chmod sets the permissions and the setuid, setgid and sticky bits. It does nothing for a symlink, which has none.
 func (h *Handle) Chmod(mode fs.FileMode) error {
 	if h.IsSymlink() {

@@ -21,7 +21,7 @@ const accessACL = "system.posix_acl_access"
 
 // SetAttributes gives a file the attributes of an entry. It begins with the owner, because chown clears setuid bits and capabilities.
 func (x *Extractor) SetAttributes(file *beneath.Handle, header *tar.Header) error {
-	if err := file.Chown(header.Uid, header.Gid); err != nil {
+	if err := setOwner(file, header.Uid, header.Gid); err != nil {
 		return err
 	}
 

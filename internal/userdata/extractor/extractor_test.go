@@ -3,6 +3,7 @@ package extractor
 import (
 	"archive/tar"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -83,5 +84,27 @@ func TestAttributeThatTheFilesystemCannotHoldStopsNoRestore(t *testing.T) {
 	defer file.Close()
 	if mode := file.Info().Mode(); !file.HasXattr("user.small", "kept") || x.lost.Load() != 3 || mode != 0o604 {
 		t.Errorf("got %d lost attributes and the mode %v, want 3 of 4, and no access for the group", x.lost.Load(), mode)
+	}
+}
+
+func TestAFilesystemThatIgnoresChownFailsTheRestore(t *testing.T) {
+	hosttest.NeedRoot(t)
+	dir := t.TempDir()
+	if out, err := exec.Command("bindfs", "--chown-ignore", "--chgrp-ignore", t.TempDir(), dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	t.Cleanup(func() { check(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+
+	for _, kind := range []byte{tar.TypeReg, tar.TypeDir, tar.TypeSymlink, tar.TypeFifo} {
+		for i, owner := range [][2]int{{0, 0}, {1001, 0}, {0, 1001}} {
+			x, err := Open(dir)
+			check(t, err)
+			header := &tar.Header{Name: fmt.Sprint(kind, "-", i), Typeflag: kind, Linkname: "target", Mode: 0o700, Uid: owner[0], Gid: owner[1]}
+			err = errors.Join(x.Extract(header, strings.NewReader("")), x.Finish())
+			x.Close()
+			if isLost := i > 0; strings.Contains(fmt.Sprint(err), "ignores chown") != isLost || err != nil && !isLost {
+				t.Errorf("type %c, owner %v: got %v, want an error only if the owner is lost", kind, owner, err)
+			}
+		}
 	}
 }
