@@ -28,6 +28,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/stored"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/notice"
@@ -147,7 +148,7 @@ func (want awaitedPod) isMetBy(pod *v1.Pod, endpoints map[types.UID]int) bool {
 
 func countEndpoints(counts map[types.UID]int, slice *discoveryv1.EndpointSlice) {
 	for _, e := range slice.Endpoints {
-		if isPod(e.TargetRef) && ptr.Deref(e.Conditions.Ready, true) {
+		if stored.IsPod(e.TargetRef) && ptr.Deref(e.Conditions.Ready, true) {
 			counts[e.TargetRef.UID]++
 		}
 	}

@@ -10,13 +10,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apiserver/pkg/server/options/encryptionconfig"
 	"k8s.io/apiserver/pkg/storage/value"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/kube/etcdrecord"
+	"github.com/proa-project/proa/internal/kube/stored"
 )
 
 // objects are the API objects that are rewritten for the copy, indexed by etcd key.
@@ -47,11 +46,10 @@ var decoded = map[string]string{
 // codec converts between objects and etcd's values, which may be encrypted.
 type codec struct {
 	transformers encryptionconfig.StaticTransformers
-	serializer   *protobuf.Serializer
 }
 
 func newCodec(ctx context.Context, encryptionFile string) (codec, error) {
-	c := codec{serializer: protobuf.NewSerializer(scheme.Scheme, scheme.Scheme)}
+	var c codec
 	if encryptionFile == "" {
 		return c, nil
 	}
@@ -76,16 +74,16 @@ func (c codec) transformer(key string) value.Transformer {
 
 func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, error) {
 	all := objects{}
-	for key, stored := range values {
+	for key, data := range values {
 		transformer := c.transformer(key)
 		if transformer == nil {
 			continue
 		}
-		plain, _, err := transformer.TransformFromStorage(ctx, stored, value.DefaultContext(key))
+		plain, _, err := transformer.TransformFromStorage(ctx, data, value.DefaultContext(key))
 		if err != nil {
 			return nil, fmt.Errorf("decrypt %s: %w; pass the template's keys with --encryption-provider-config", key, err)
 		}
-		if all[key], _, err = c.serializer.Decode(plain, nil, nil); err != nil {
+		if all[key], err = stored.Decode(plain); err != nil {
 			return nil, fmt.Errorf("decode %s: %w", key, err)
 		}
 	}
@@ -104,7 +102,7 @@ func dropIdentity(values map[string][]byte) {
 func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
 	maps.DeleteFunc(values, func(key string, _ []byte) bool { return c.transformer(key) != nil })
 	for key, object := range all {
-		plain, err := runtime.Encode(c.serializer, object)
+		plain, err := stored.Encode(object)
 		if err == nil {
 			values[key], err = c.transformer(key).TransformToStorage(ctx, plain, value.DefaultContext(key))
 		}

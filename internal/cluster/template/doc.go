@@ -8,5 +8,5 @@
 // template) is never modified. The copy keeps the template's local nodes, node name and address ranges, because API objects refer to
 // them. To avoid address conflicts, its plan places it in dedicated namespaces.
 //
-// The pure functions in rules.go and volumes.go rewrite the API objects for the copied cluster.
+// The pure functions in rules.go, volumes.go and package stored rewrite the API objects for the copied cluster.
 package template

@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/kube/missingdata"
+	"github.com/proa-project/proa/internal/kube/stored"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/userdata/restorer/staging"
 )
@@ -111,17 +112,17 @@ func stageIdentity(c config.Config, staging layout.Layout, template string) (con
 }
 
 // stageKeys generates new keys for the copy, so that the copy and its source do not accept each other's credentials.
-func stageKeys(staging layout.Layout) (keys, error) {
+func stageKeys(staging layout.Layout) (stored.Keys, error) {
 	if err := os.RemoveAll(staging.PKI()); err != nil {
-		return keys{}, err
+		return stored.Keys{}, err
 	}
 	keyring, err := pki.OpenKeyring(staging.PKI(), false)
 	if err != nil {
-		return keys{}, err
+		return stored.Keys{}, err
 	}
 	// The issuer name can be empty, because only legacy tokens are signed here and their issuer is fixed.
 	issuer, err := token.NewIssuer("", nil, []crypto.Signer{keyring.Signing.CA.ServiceAccountKey})
-	return keys{ca: keyring.Trust().CAs, sign: issuer.Legacy}, err
+	return stored.Keys{CA: keyring.Trust().CAs, Sign: issuer.Legacy}, err
 }
 
 // stageSettings removes the staged files that the copy must not inherit: those of the source alone, and any

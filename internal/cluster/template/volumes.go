@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/stored"
 )
 
 // isLocalPath reports whether a volume is in some node's data directory.
@@ -74,10 +75,8 @@ func sharedVolumes(all objects) (shared []string) {
 	}
 	for object := range each[runtime.Object](all) {
 		meta, spec := futurePods(object)
-		for _, v := range spec.Volumes {
-			if external := v.HostPath != nil || v.NFS != nil && !v.NFS.ReadOnly; external && isWritten(spec, v.Name) {
-				shared = append(shared, fmt.Sprintf("volume %s of %s %s/%s", v.Name, object.GetObjectKind().GroupVersionKind().Kind, meta.Namespace, meta.Name))
-			}
+		for _, volume := range stored.WrittenOutside(&spec) {
+			shared = append(shared, fmt.Sprintf("volume %s of %s %s/%s", volume, stored.KindOf(object).Kind, meta.Namespace, meta.Name))
 		}
 	}
 	return shared
@@ -105,10 +104,4 @@ func futurePods(object runtime.Object) (metav1.ObjectMeta, v1.PodSpec) {
 		return o.ObjectMeta, o.Spec.Template.Spec
 	}
 	return metav1.ObjectMeta{}, v1.PodSpec{}
-}
-
-func isWritten(spec v1.PodSpec, volume string) bool {
-	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c v1.Container) bool {
-		return slices.ContainsFunc(c.VolumeMounts, func(m v1.VolumeMount) bool { return m.Name == volume && !m.ReadOnly })
-	})
 }
