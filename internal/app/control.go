@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/membership"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/kube/restoring"
 	"github.com/proa-project/proa/internal/kube/volumeusage"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/node/machine"
@@ -48,11 +49,21 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandleBackup(mux, s.backups())
 	control.HandleBackupKeys(mux, s.backupKeys)
 	control.HandleTransfers(mux, &s.transfers)
+	control.HandleObjects(mux, s.objectStorage)
 	control.HandleAccess(mux, s.syncCredentials, s.rotateKeys)
 	control.HandleServers(mux, s.serverSettings, func(ctx context.Context) error {
 		return membership.LeaveStore(ctx, s.controlPlane.etcd.get(), s.cluster)
 	})
 	return mux
+}
+
+// objectStorage returns the API server's storage. Only the control socket may serve it, because it bypasses authorization.
+func (s *system) objectStorage() (restoring.Storage, error) {
+	api := s.controlPlane.api.get()
+	if api == nil {
+		return nil, errors.New("no API server runs on this host")
+	}
+	return api.Storage(), s.checkReady()
 }
 
 // checkPodNetwork tests pod connectivity. NetworkPolicies are not applied to the test traffic.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -21,8 +22,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/proa-project/proa/internal/cli/command"
-	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/restoring"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/userdata"
 	"github.com/proa-project/proa/internal/userdata/repository"
@@ -138,6 +140,9 @@ func (h owner) readSource(
 	return chosen, nil
 }
 
+// watcherLag is how long other servers, nodes and operators get to receive each part of a namespace.
+const watcherLag = 250 * time.Millisecond
+
 func (h owner) restorePart(ctx context.Context, opts command.RestoreOptions, name string, from restorer.Config) error {
 	if opts.Contents {
 		_, err := h.readSource(ctx, opts, name, from, func(source repository.Backup) error {
@@ -162,12 +167,9 @@ func (h owner) restorePart(ctx context.Context, opts command.RestoreOptions, nam
 	if c.Objects, err = dynamic.NewForConfig(api); err != nil {
 		return err
 	}
-	saved, err := config.ReadCluster(h.layout.Cluster())
-	if err != nil {
-		return err
-	}
 	aside := objectsAside{layout: h.layout}
-	c.Ranges = saved.Ranges
+	c.Storage = control.Dial(h.layout.Control())
+	c.Pause = watcherLag
 	c.ToNode = opts.ToNode
 	c.Overwrite = opts.Overwrite
 	c.AllowPartial = opts.AllowPartial
@@ -219,6 +221,7 @@ func printPart(out io.Writer, r selective.Result, allowPartial bool) error {
 	for _, c := range r.Claims {
 		fmt.Fprintf(out, "restored claim %s on node %s (%s)\n", c.Claim, c.Node, bytesText(c.Size))
 	}
+	printChanges(out, r.Changes)
 	text := "the backup was taken at " + r.Backup.Local().Format(time.DateTime)
 	if r.Created+r.Replaced+r.Kept > 0 {
 		text += fmt.Sprintf("; objects: %d created, %d replaced, %d existed and are kept", r.Created, r.Replaced, r.Kept)
@@ -244,6 +247,21 @@ func printPart(out io.Writer, r selective.Result, allowPartial bool) error {
 		return errors.New(strings.Join(problems, "\n"))
 	}
 	return nil
+}
+
+// printChanges prints each change once, with the objects that it applies to.
+func printChanges(out io.Writer, changes []restoring.Change) {
+	objects := map[string][]string{}
+	for _, c := range changes {
+		objects[c.Text] = append(objects[c.Text], c.Object)
+	}
+	if len(objects) > 0 {
+		fmt.Fprintln(out, "changes from the backup:")
+	}
+	for _, text := range slices.Sorted(maps.Keys(objects)) {
+		names := slices.Compact(slices.Sorted(slices.Values(objects[text])))
+		fmt.Fprintln(out, " ", printable.Line(text+": "+strings.Join(names, ", ")))
+	}
 }
 
 func printContents(out io.Writer, c selective.Contents) error {

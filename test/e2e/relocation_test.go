@@ -121,7 +121,7 @@ func TestMoveAndRestoreOfClaimsInARunningCluster(t *testing.T) {
 
 	// A copy takes nothing from the original.
 	for range 2 {
-		s.Contains(s.proa("restore", file, "--namespace", "shop", "--as", "copy", "--to-node", first), "cannot connect to those of shop")
+		s.Contains(s.proa("restore", file, "--namespace", "shop", "--as", "copy", "--to-node", first), "reach only each other and DNS")
 		s.wantRow("copy", "monday", first)
 	}
 	const external = "{range .items[*]}{.kind}:{.spec.type}{.spec.suspend} {end}"

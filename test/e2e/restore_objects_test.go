@@ -65,6 +65,7 @@ func TestRestoreOfADeletedNamespaceFromScheduledBackups(t *testing.T) {
 	s.Apply(strings.Replace(wikiManifest, "OWNER", s.get("wiki", "db/d", "{.metadata.uid}"), 1))
 	s.Kubectl("-n", "wiki", "wait", "--for=condition=Complete", "--timeout=2m", "job/done")
 	s.sh("wiki", "echo monday >/data/row; head -c 3000000 /dev/urandom >/data/rows")
+	podUID := s.get("wiki", "pod/db-0", "{.metadata.uid}")
 
 	// The latest backup is from after the deletion, and another Service has taken the port.
 	dir, file := t.TempDir(), t.TempDir()+"/backup"
@@ -87,14 +88,18 @@ func TestRestoreOfADeletedNamespaceFromScheduledBackups(t *testing.T) {
 	}
 
 	s.fails("install its CustomResourceDefinition", "restore", dir, "--namespace", "wiki")
-	s.wantRow("wiki", "monday", s.Node())
+	if strings.Contains(s.Kubectl("get", "namespaces"), "wiki") {
+		t.Fatal("a part of the namespace was restored")
+	}
 	define()
-	s.Contains(s.proa("restore", dir, "--namespace", "wiki"), "Looking for an earlier one", "1 created, 0 replaced")
+	s.Contains(s.proa("restore", dir, "--namespace", "wiki"), "Looking for an earlier one", "because 30932 is not available: Service web")
+	s.wantRow("wiki", "monday", s.Node())
 	for _, field := range []struct{ object, path, want string }{
 		{"secret/pw", "{.data.p} {.metadata.ownerReferences[0].uid}", "d2FsbnV0 " + s.get("wiki", "db/d", "{.metadata.uid}")},
 		{"serviceaccount/default", "{.imagePullSecrets[0].name}", "pw"},
 		{"service/web", "{.spec.type}", "NodePort"},
-		{"jobs", "{.items}", "[]"},
+		{"job/done", "{.status.succeeded}", "1"},
+		{"pod/db-0", "{.metadata.uid}", podUID},
 	} {
 		if got := s.get("wiki", field.object, field.path); got != field.want {
 			t.Errorf("%s has %q, want %q", field.object, got, field.want)
@@ -108,7 +113,7 @@ func TestRestoreOfADeletedNamespaceFromScheduledBackups(t *testing.T) {
 
 	// Proa 63b45cc wrote this one, with two claims.
 	s.Contains(s.proa("restore", "testdata/format1-backup.tar.zst", "--contents"), "consistent")
-	s.fails("Widget.example.com one", "restore", "testdata/format1-backup.tar.zst", "--namespace", "shop", "--as", "old")
+	s.fails("Widget.example.com one", "restore", "testdata/format1-backup.tar.zst", "--namespace", "shop", "--as", "old", "--allow-partial")
 	s.Kubectl("-n", "old", "get", "configmap", "by-63b45cc")
 	if rows := glob(t, c.Data+"/storage/*/row"); len(rows) != 3 {
 		t.Errorf("got %v, want one row of this cluster and two of the old one", rows)

@@ -173,9 +173,9 @@ var procedures = map[string]struct{ why, imports string }{
 		"cluster/state/control"},
 	"userdata/mover": {"its two sides meet in the control API",
 		"cluster/access/connect cluster/state/control"},
-	"userdata/restorer": {"it replaces and edits what each component stores",
-		`cluster/access/connect cluster/operation/localnode cluster/state/host controlplane/credentials controlplane/etcd
-		controlplane/membership/join`},
+	"userdata/restorer": {"it replaces and edits what each component stores, and asks the scheduler where restored pods fit",
+		`cluster/access/connect cluster/operation/localnode cluster/state/control cluster/state/host controlplane/credentials
+		controlplane/etcd controlplane/membership/join`},
 
 	"controlplane/membership": {"joining takes a Node and an etcd member, and it reports the members",
 		"cluster/state/control controlplane/etcd controlplane/membership/join"},

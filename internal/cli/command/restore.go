@@ -48,6 +48,9 @@ complete. If the command is interrupted, repeat it. --to-node takes claims from 
 that does not respond only after you have turned its host off, and given the node the
 taint node.kubernetes.io/out-of-service.
 
+The objects of a namespace come back as they were, and the command names each change.
+The pods of a copy from --as reach only each other and DNS.
+
 To restore the whole cluster, stop it first with "proa down". That works on any host;
 the node keeps its name. The previous files are set aside in the data directory, as
 "replaced", "replaced.2" and so on. To undo a restore, restore that name.
@@ -82,7 +85,7 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
 	cmd.Flags().StringVar(&opts.Identity, "identity", "", "file with the age private key of an encrypted backup")
 	cmd.Flags().BoolVar(&opts.List, "list", false, "list the backups in a bucket or directory, and restore nothing")
 	cmd.Flags().BoolVar(&opts.AllowPartial, "allow-partial", false,
-		"leave out the volumes whose data in the repository is damaged or lost, instead of failing")
+		"leave out damaged or lost volumes, and objects that the cluster does not serve, instead of failing")
 	markFiles(cmd, handle.Input, "identity")
 	markFiles(cmd, handle.Output, "export")
 	cmd.MarkFlagsMutuallyExclusive("settings", "volumes")

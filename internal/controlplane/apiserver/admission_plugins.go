@@ -15,11 +15,13 @@ import (
 	"github.com/proa-project/proa/internal/config/kubeversion"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/admit"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
+	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// mandatoryPlugins do what upstream does outside admission, mostly in its storage layer, so they cannot be disabled.
+// mandatoryPlugins cannot be disabled. All but the first do what upstream does outside admission, mostly in its storage layer.
 func (s *Server) mandatoryPlugins(a authorizer.Authorizer) []admission.Interface {
 	plugins := []admission.Interface{
+		admit.RestoreHold(informer.Namespaces(s.Informers()).Lister().Get, s.latestNamespace),
 		admit.ServiceAccountToken(admit.TokenSecrets{Account: s.serviceAccount, Sign: s.issuer.Legacy, CA: s.rootCA}),
 		admit.ProtectSystemPriorityClasses(),
 		admit.ClaimAdminAccess(s.latestNamespace),

@@ -33,6 +33,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/staleseries"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/subresource"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/writeback"
 	"github.com/proa-project/proa/internal/kube/identity"
 	"github.com/proa-project/proa/internal/sys/pace"
 )
@@ -59,6 +60,7 @@ type Server struct {
 	trusted   atomic.Pointer[trusted]
 	kubelet   *subresource.Kubelet
 	repairer  *registry.AllocationRepairer
+	writeBack *writeback.Writer
 	lookup    token.Stores // set when the stores have been created
 	handler   deferredHandler
 
@@ -170,6 +172,7 @@ func (s *Server) build(context.Context) (err error) {
 	}
 	s.openapi.Install(s.generic.Handler.NonGoRestfulMux)
 	s.installOpenID()
+	s.writeBack = s.newWriteBack(generic)
 	s.ownWrites.Store(s.newOwnWrites(generic))
 	s.handler.set(s.generic.Handler)
 	return nil

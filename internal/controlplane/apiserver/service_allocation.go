@@ -76,9 +76,10 @@ func (s *Server) serviceRanges(ctx context.Context) ([]netip.Prefix, error) {
 // happens if another server allocated ip, or after a crash. The caller then reuses the allocation, so that startup need
 // not wait for the periodic leak cleanup.
 func (s *Server) isReservedForKubernetes(ctx context.Context, ip netip.Addr, svc *corev1.Service) bool {
-	if svc.Namespace != metav1.NamespaceDefault || svc.Name != kubernetesName {
-		return false
-	}
+	return svc.Namespace == metav1.NamespaceDefault && svc.Name == kubernetesName && s.isAllocatedTo(ctx, ip, svc)
+}
+
+func (s *Server) isAllocatedTo(ctx context.Context, ip netip.Addr, svc *corev1.Service) bool {
 	have, err := objects.GetLatest[*networkingv1.IPAddress](ctx, s.stores[addressesResource], "", ip.String())
 	return err == nil && *have.Spec.ParentRef == networkingv1.ParentReference{Resource: "services", Namespace: svc.Namespace, Name: svc.Name}
 }

@@ -100,7 +100,7 @@ func forkBuckets(from, to *bolt.Tx, edit EditFunc) error {
 }
 
 func forkKeys(source, target *bolt.Bucket, edit EditFunc) error {
-	live, err := liveRevisions(source)
+	live, err := liveRevisions(source, false)
 	if err != nil {
 		return err
 	}
@@ -142,8 +142,8 @@ func forkKeys(source, target *bolt.Bucket, edit EditFunc) error {
 	return nil
 }
 
-// liveRevisions returns the latest version of each key that exists and has no lease, by its encoded revision.
-func liveRevisions(bucket *bolt.Bucket) (map[string]*mvccpb.KeyValue, error) {
+// liveRevisions returns the latest version of each key that exists, by its encoded revision.
+func liveRevisions(bucket *bolt.Bucket, withLeases bool) (map[string]*mvccpb.KeyValue, error) {
 	live, seen := map[string]*mvccpb.KeyValue{}, map[string]bool{}
 	cursor := bucket.Cursor()
 	for revision, data := cursor.Last(); revision != nil; revision, data = cursor.Prev() {
@@ -151,7 +151,7 @@ func liveRevisions(bucket *bolt.Bucket) (map[string]*mvccpb.KeyValue, error) {
 		if err := proto.Unmarshal(data, kv); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		if !seen[string(kv.Key)] && !mvcc.IsTombstone(revision) && kv.Lease == 0 {
+		if !seen[string(kv.Key)] && !mvcc.IsTombstone(revision) && (withLeases || kv.Lease == 0) {
 			live[string(revision)] = kv
 		}
 		seen[string(kv.Key)] = true

@@ -18,19 +18,19 @@ import (
 // not in use. It omits keys with leases and, if a member was killed there, the writes of its last 100 ms.
 func RestoredValues(dir, prefix string) (_ map[string][]byte, err error) {
 	defer recoverStart(dir, &fatalCause{}, &err)()
-	return valuesIn(databaseFile(dir), prefix)
+	return valuesIn(databaseFile(dir), prefix, false)
 }
 
-// SnapshotValues is like RestoredValues, for a snapshot file.
+// SnapshotValues is like RestoredValues, for a snapshot file. It includes the keys with leases.
 func SnapshotValues(file, prefix string) (_ map[string][]byte, err error) {
 	if err := verifyChecksum(file); err != nil {
 		return nil, err
 	}
 	defer recoverStart(file, &fatalCause{}, &err)()
-	return valuesIn(file, prefix)
+	return valuesIn(file, prefix, true)
 }
 
-func valuesIn(file, prefix string) (map[string][]byte, error) {
+func valuesIn(file, prefix string, withLeases bool) (map[string][]byte, error) {
 	db, err := bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func valuesIn(file, prefix string) (map[string][]byte, error) {
 
 	values := map[string][]byte{}
 	return values, db.View(func(tx *bolt.Tx) error {
-		live, err := liveRevisions(tx.Bucket(schema.Key.Name()))
+		live, err := liveRevisions(tx.Bucket(schema.Key.Name()), withLeases)
 		for _, kv := range live {
 			if name, ok := strings.CutPrefix(string(kv.Key), prefix); ok {
 				values[name] = kv.Value

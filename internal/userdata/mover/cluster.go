@@ -100,7 +100,11 @@ func (c *command) checkServers(ctx context.Context, volumes int) error {
 	if volumes < 2 {
 		return nil
 	}
-	const rule = "several claims can be moved or restored together only if all servers run this release"
+	return c.RequireRelease(ctx, "several claims can be moved or restored together only if all servers run this release")
+}
+
+// RequireRelease returns an error that begins with rule, unless all servers that are up run this release.
+func (c *command) RequireRelease(ctx context.Context, rule string) error {
 	var isAnyDown bool
 	for _, server := range c.Servers {
 		probeErr := c.Probe(ctx, server)
@@ -119,7 +123,7 @@ func (c *command) checkServers(ctx context.Context, volumes int) error {
 
 	// It may only seem to be down, and lead. Only a leader of this release answers.
 	if isAnyDown {
-		if _, err := c.Fit(ctx, control.FitRequest{Node: c.nodes[0].Name}); err != nil {
+		if _, err := c.Fit(ctx, control.FitRequest{Node: c.Servers[0]}); err != nil {
 			return fmt.Errorf("%s: %w", rule, err)
 		}
 	}

@@ -234,6 +234,9 @@ func (c *command) redirect(ctx context.Context, cp *newCopy) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ref := cp.volume.Spec.ClaimRef
+	if ref.UID == "" { // the claim does not exist yet
+		return
+	}
 	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, storagehelpers.AnnSelectedNode, cp.to.Name)
 	_, err := c.API.CoreV1().PersistentVolumeClaims(ref.Namespace).Patch(ctx, ref.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	if err := errors.Join(err, c.deleteStranded(ctx, cp)); err != nil {

@@ -29,17 +29,32 @@ func (b *bench) claimGrowth(ctx context.Context) ([]Result, error) {
 	return []Result{
 		atMost(name, costs[1].move/costs[0].move, "times", growthGoal),
 		atMost("– of `restore --overwrite`", costs[1].restore/costs[0].restore, "times", growthGoal),
+		atMost("– of `restore --namespace`, with 5 other objects for each", costs[1].namespace/costs[0].namespace, "times", growthGoal),
 	}, nil
 }
 
 // claimCosts are the CPU seconds of a command, the server and its local node.
-type claimCosts struct{ move, restore float64 }
+type claimCosts struct{ move, restore, namespace float64 }
 
 const claimOnNode = `---
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: c%d, annotations: {volume.kubernetes.io/selected-node: near}}
+metadata: {name: c%d, namespace: shop, annotations: {volume.kubernetes.io/selected-node: near}}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: v1
+kind: List
+items:
+- {apiVersion: v1, kind: Secret, metadata: {name: c%[1]d, namespace: shop}}
+- {apiVersion: v1, kind: Service, metadata: {name: c%[1]d, namespace: shop}, spec: {type: NodePort, ports: [{port: 80}]}}
+- {apiVersion: v1, kind: ConfigMap, metadata: {name: c%[1]d, namespace: shop}}
+- apiVersion: apps/v1
+  kind: Deployment
+  metadata: {name: c%[1]d, namespace: shop}
+  spec:
+    replicas: 0
+    selector: {matchLabels: {app: c%[1]d}}
+    template: {metadata: {labels: {app: c%[1]d}}, spec: {containers: [{name: c, image: none}]}}
 `
 
 // measureClaims uses a new cluster in dir.
@@ -62,7 +77,13 @@ func measureClaims(ctx context.Context, dir string, count int) (costs claimCosts
 	if err != nil {
 		return costs, err
 	}
-	if costs.restore, err = cpuSeconds(ctx, status.PID, own.proa("restore", backup, "--namespace", "default", "--overwrite")); err != nil {
+	if costs.restore, err = cpuSeconds(ctx, status.PID, own.proa("restore", backup, "--namespace", "shop", "--overwrite")); err != nil {
+		return costs, err
+	}
+	if _, err := c.Kubectl(ctx, "delete", "namespace/shop", "--timeout=5m"); err != nil {
+		return costs, err
+	}
+	if costs.namespace, err = cpuSeconds(ctx, status.PID, own.proa("restore", backup, "--namespace", "shop")); err != nil {
 		return costs, err
 	}
 	costs.move, err = cpuSeconds(ctx, status.PID, own.proa("volume", "move", "--from", "near", "--all", "--to", status.Node))
@@ -70,7 +91,7 @@ func measureClaims(ctx context.Context, dir string, count int) (costs claimCosts
 }
 
 func createClaims(ctx context.Context, c *cluster.Cluster, count int) error {
-	var manifest []byte
+	manifest := []byte("apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n")
 	for i := range count {
 		manifest = fmt.Appendf(manifest, claimOnNode, i)
 	}
@@ -78,7 +99,7 @@ func createClaims(ctx context.Context, c *cluster.Cluster, count int) error {
 		return err
 	}
 	return poll(ctx, time.Second, func() (bool, error) {
-		claims, err := c.Kubectl(ctx, "get", "pvc")
+		claims, err := c.Kubectl(ctx, "get", "pvc", "--namespace", "shop")
 		return strings.Count(claims, "Bound") == count, err
 	})
 }

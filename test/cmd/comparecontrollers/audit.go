@@ -8,6 +8,8 @@ import (
 	"os"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/proa-project/proa/internal/userdata/restorer/selective/restoretest"
 )
 
 // userAgent marks the scenario's own requests.
@@ -34,10 +36,11 @@ rules:
 
 // auditLog follows the API server's audit log. It shows rejected writes and those that change nothing, unlike a watch.
 type auditLog struct {
-	path    string
-	offset  int64
-	written map[schema.GroupResource]bool // resources that must be listed again
-	writes  map[string]int                // the controllers' requests in this step, by resource
+	path     string
+	offset   int64
+	written  map[schema.GroupResource]bool // resources that must be listed again
+	writes   map[string]int                // the controllers' requests in this step, by resource
+	requests []restoretest.Write           // all that are not the scenario's
 }
 
 func newAuditLog(path string) auditLog {
@@ -57,8 +60,9 @@ func (a *auditLog) read() (entries int, err error) {
 	}
 	for line := range bytes.Lines(data[:bytes.LastIndexByte(data, '\n')+1]) {
 		var entry struct {
-			UserAgent string
-			ObjectRef struct{ APIGroup, Resource string }
+			UserAgent, Verb string
+			User            struct{ Username string }
+			ObjectRef       struct{ APIGroup, Resource, Subresource, Namespace string }
 		}
 		if err := json.Unmarshal(line, &entry); err != nil {
 			return 0, err
@@ -70,6 +74,10 @@ func (a *auditLog) read() (entries int, err error) {
 		a.written[resource] = true
 		if entry.UserAgent != userAgent {
 			a.writes[resource.Resource]++
+			ref := entry.ObjectRef
+			a.requests = append(a.requests, restoretest.Write{
+				User: entry.User.Username, Verb: entry.Verb, Namespace: ref.Namespace, Resource: ref.Resource, Subresource: ref.Subresource,
+			})
 		}
 		a.offset += int64(len(line))
 		entries++

@@ -14,6 +14,7 @@ import (
 
 // judge compares scenarios. Without upstream's binaries it relies on recordings.
 type judge struct {
+	restores bool // see judgeRestore
 	side
 	allowlist allowlist
 	source    string // this package's directory

@@ -7,6 +7,7 @@
 //	kubelet.go                the simulated nodes
 //	facts.go, normalize.go    a recording → facts that do not vary between runs
 //	diff.go, allowlist.go     both sides' facts → unexplained differences
+//	restore.go                a scenario, stopped at some step → whether its namespace can be restored
 package main
 
 import (
@@ -51,7 +52,11 @@ func compareAll() error {
 	seeds := flag.Int("seeds", 200, "number of random scenarios")
 	parallel := flag.Int("parallel", min(3*runtime.NumCPU(), 16), "number of concurrent clusters, which mostly wait")
 	show := flag.Bool("show", false, "print each step with upstream's facts")
+	flag.BoolVar(&j.restores, "restores", false, "judge the restore of each seed's namespace, instead of comparing with upstream")
 	flag.Parse()
+	if j.restores {
+		scenarios = nil
+	}
 	random, err := randomScenarios(*seeds)
 	if err != nil {
 		return err
@@ -67,7 +72,7 @@ func compareAll() error {
 		return errors.Join(fmt.Errorf("%d of %d scenarios failed; logs are in %s", failed, len(scenarios), j.out), ctx.Err())
 	}
 	for _, a := range j.allowlist {
-		if focus.String() == "" && !a.used.Load() {
+		if focus.String() == "" && !j.restores && !a.used.Load() {
 			fmt.Println("Unused allowlist entry:", a.Reason)
 		}
 	}
@@ -111,7 +116,13 @@ func (j *judge) report(ctx context.Context, scenarios []scenario, parallel int, 
 			break
 		}
 		group.Go(func() error {
-			v, err := j.compare(ctx, s)
+			var v verdict
+			var err error
+			if j.restores {
+				err = j.judgeRestore(ctx, s)
+			} else {
+				v, err = j.compare(ctx, s)
+			}
 			result, details := "ok  ", v.differences(s)
 			if err != nil {
 				details += fmt.Sprintln(" ", err)

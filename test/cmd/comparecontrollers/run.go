@@ -21,16 +21,24 @@ const stepTimeout = 4 * time.Minute
 // run is one execution of a scenario on one side.
 type run struct {
 	*cluster
-	scenario scenario
-	kinds    []metav1.APIResource
-	kubelet  kubelet
-	saved    []*object
+	scenario  scenario
+	namespace string // of the targets that name none
+	kinds     []metav1.APIResource
+	kubelet   kubelet
+	saved     []*object
 
 	baseline string                                         // objects up to this resource version predate the scenario
 	observed map[schema.GroupResource]bool                  // resources that are exempt from the baseline
 	objects  map[schema.GroupResource]map[types.UID]*object // as last listed
 	seen     map[string]int                                 // UIDs and template hashes, numbered by first appearance
 	step     observation
+}
+
+func newRun(c *cluster, s scenario) *run {
+	return &run{
+		cluster: c, scenario: s, namespace: metav1.NamespaceDefault, kubelet: kubelet{mode: "ready", silent: map[string]bool{}},
+		observed: map[schema.GroupResource]bool{}, objects: map[schema.GroupResource]map[types.UID]*object{}, seen: map[string]int{},
+	}
 }
 
 // record runs a scenario in a new cluster, whose processes log to logPath.
@@ -45,10 +53,7 @@ func record(ctx context.Context, s scenario, on side, logPath string) (recording
 		return nil, err
 	}
 	defer c.close()
-	r := &run{
-		cluster: c, scenario: s, kubelet: kubelet{mode: "ready", silent: map[string]bool{}},
-		observed: map[schema.GroupResource]bool{}, objects: map[schema.GroupResource]map[types.UID]*object{}, seen: map[string]int{},
-	}
+	r := newRun(c, s)
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}

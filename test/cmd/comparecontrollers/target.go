@@ -75,7 +75,7 @@ func (r *run) target(text string) (target, error) {
 		return target{}, fmt.Errorf("invalid target %q", text)
 	}
 	if parts[2] == "" {
-		parts[2] = metav1.NamespaceDefault
+		parts[2] = r.namespace
 	}
 	kind, err := r.kind(parts[1])
 	return target{r.resource(kind, parts[2]), kind, parts[3], parts[4]}, err

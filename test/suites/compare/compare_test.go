@@ -38,6 +38,11 @@ func TestControllers(t *testing.T) {
 	suite.Run(t, "go", "run", "./test/cmd/comparecontrollers", "-upstream", strings.TrimSpace(string(upstream)), "-seeds", "20")
 }
 
+// TestRestores judges the restore of a namespace on the controllers' random scenarios. It needs no upstream.
+func TestRestores(t *testing.T) {
+	suite.Run(t, "go", "run", "./test/cmd/comparecontrollers", "-restores", "-seeds", "40")
+}
+
 func TestDNS(t *testing.T) {
 	coreDNS := suite.Path("bin/reference/coredns")
 	suite.Run(t, "go", "-C", module+"/comparepods/reference", "build", "-o", coreDNS, "./coredns")

@@ -94,14 +94,21 @@ func (a *ServiceAllocator) begin(ctx context.Context, s, old *corev1.Service, dr
 		return nil, err
 	}
 	if old != nil {
-		now := holding{addressesOf(s), portsOf(s)}
-		t.freed.ips = slices.DeleteFunc(addressesOf(old), func(ip string) bool { return slices.Contains(now.ips, ip) })
-		t.freed.ports = slices.DeleteFunc(portsOf(old), func(p int) bool { return slices.Contains(now.ports, p) })
+		t.freed = freedBy(s, old)
 	}
 	if dry {
 		return func(context.Context, bool) {}, nil
 	}
 	return t.finish, nil
+}
+
+// freedBy returns what a Service has used, and no longer does.
+func freedBy(s, old *corev1.Service) holding {
+	now := holding{addressesOf(s), portsOf(s)}
+	return holding{
+		ips:   slices.DeleteFunc(addressesOf(old), func(ip string) bool { return slices.Contains(now.ips, ip) }),
+		ports: slices.DeleteFunc(portsOf(old), func(p int) bool { return slices.Contains(now.ports, p) }),
+	}
 }
 
 // finish completes a Service write. On success it releases the addresses and ports that the Service no longer uses. On

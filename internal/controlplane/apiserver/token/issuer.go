@@ -68,6 +68,12 @@ func (i *Issuer) Legacy(account *corev1.ServiceAccount, secret *corev1.Secret) (
 	return i.sign(legacyClaims(account, secret))
 }
 
+// HasSigned reports whether a token has the signature of one of the issuer's keys.
+func (i *Issuer) HasSigned(token string) bool {
+	_, err := jwt.Parse(token, i.key, jwt.WithoutClaimsValidation())
+	return err == nil
+}
+
 // key returns the public key that matches the token's "kid" header.
 func (i *Issuer) key(t *jwt.Token) (any, error) {
 	id, _ := t.Header["kid"].(string)

@@ -74,6 +74,7 @@ func NewRootCAPublisher(client kubernetes.Interface, factory informer.Factory, c
 		return err
 	}))
 	requeueOnChange(loop, ca, informer.Namespaces(factory).Informer().GetStore().ListKeys)
+	loop.SetNamespaceFunc(func(key string) string { return key })
 	if err := loop.Watch(informer.Namespaces(factory).Informer(), nil); err != nil {
 		return nil, err
 	}

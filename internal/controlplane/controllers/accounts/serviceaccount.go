@@ -38,6 +38,7 @@ func NewServiceAccountController(client kubernetes.Interface, factory informer.F
 		}
 		return err
 	})
+	loop.SetNamespaceFunc(func(key string) string { return key })
 	if err := loop.Watch(informer.Namespaces(factory).Informer(), nil); err != nil {
 		return nil, err
 	}

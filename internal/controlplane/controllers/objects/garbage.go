@@ -147,6 +147,14 @@ var _ feed = (*garbageCollector)(nil)
 
 func (c *garbageCollector) observed(k kind, o metav1.Object) {
 	id := identity{kind: k.kind, namespace: o.GetNamespace(), name: o.GetName(), uid: o.GetUID()}
+
+	// A restore brings objects back with their UIDs, and a dependent's watch may be ahead of its owner's.
+	if len(o.GetOwnerReferences()) > 0 && !c.graph.has(id.uid) {
+		for _, ref := range o.GetOwnerReferences() {
+			c.absent.Remove(ownerIn(id.namespace, ref))
+		}
+	}
+
 	c.enqueue(c.graph.observe(object{identity: id, owners: o.GetOwnerReferences(), phase: phaseOf(o)}))
 	if kindSources[k.resource.GroupResource()] {
 		c.kindsChanged()
@@ -275,7 +283,7 @@ func (c *garbageCollector) stateOf(ctx context.Context, dependent identity, ref 
 	if _, left := c.released.Get(ref.UID); left {
 		return orphaned, nil
 	}
-	means := identity{kind: schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind), namespace: dependent.namespace, name: ref.Name, uid: ref.UID}
+	means := ownerIn(dependent.namespace, ref)
 	cluster := means
 	cluster.namespace = ""
 	for _, id := range []identity{means, cluster} {
@@ -299,6 +307,10 @@ func (c *garbageCollector) stateOf(ctx context.Context, dependent identity, ref 
 		return waiting, nil
 	}
 	return exists, nil
+}
+
+func ownerIn(namespace string, ref metav1.OwnerReference) identity {
+	return identity{kind: schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind), namespace: namespace, name: ref.Name, uid: ref.UID}
 }
 
 // reportNamespace records a warning about an owner reference to another namespace.

@@ -79,6 +79,12 @@ func newGraph() *graph {
 	return &graph{objects: map[types.UID]*object{}, dependents: map[types.UID]map[types.UID]struct{}{}}
 }
 
+func (g *graph) has(uid types.UID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.objects[uid] != nil
+}
+
 // observe stores an object that is new or has changed.
 func (g *graph) observe(now object) (look []types.UID) {
 	g.mu.Lock()

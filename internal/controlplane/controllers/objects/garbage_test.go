@@ -53,6 +53,23 @@ func TestAListDoesNotProveThatAnOwnerIsGone(t *testing.T) {
 	}
 }
 
+func TestARestoredDependentHasItsOwnerLookedUpAgain(t *testing.T) {
+	c := &garbageCollector{graph: newGraph(), absent: lru.New(1)}
+	c.loop = reconcile.New("test", 1, c.reconcile)
+	ref := metav1.OwnerReference{APIVersion: "x/v1", Kind: "Widget", Name: "owner", UID: "owner"}
+	dependent := &metav1.ObjectMeta{UID: "dependent", OwnerReferences: []metav1.OwnerReference{ref}}
+	c.observed(kind{kind: schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)}, &metav1.ObjectMeta{Name: "owner", UID: "owner"})
+	c.observed(kind{}, dependent)
+	c.deleted("owner")
+	c.deleted("dependent")
+	before := c.absent.Len()
+
+	c.observed(kind{}, dependent)
+	if before != 1 || c.absent.Len() != 0 {
+		t.Errorf("%d and then %d owners are recorded as absent, want 1 and 0", before, c.absent.Len())
+	}
+}
+
 func TestOwnersAreResolvedOnlyInServedVersions(t *testing.T) {
 	client := fake.NewClientset()
 	widgets := []metav1.APIResource{{Name: "widgets", Kind: "Widget"}}

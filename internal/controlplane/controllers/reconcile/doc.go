@@ -11,6 +11,8 @@
 // is therefore woken by a change of an object that its last error mentions. Other keys, and keys without an error, are
 // left alone. A missed wake-up costs only time, because the backoff still applies.
 //
+// It also keeps back the keys of a namespace that a restore holds, so that no controller sees only some of its objects.
+//
 // # Gauges
 //
 // A Gauge counts a controller's cached objects at each scrape.

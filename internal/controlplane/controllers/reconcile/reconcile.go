@@ -231,6 +231,10 @@ func (l *Loop) processNext(ctx context.Context) bool {
 		return false
 	}
 	defer l.queue.Done(key)
+	if l.waiter.hub.holds.park(l, key) {
+		return true
+	}
+
 	defer l.trackDelay(key)()
 	began := l.waiter.Now()
 	switch err := contain.Run(l.Name, key, func() error { return l.reconcile(ctx, key) }); {

@@ -56,6 +56,8 @@ type Hub struct {
 	waiters []*Waiter
 	recent  []Change // ends at now
 	now     Mark
+
+	holds holds
 }
 
 // Publish wakes the keys whose failure the change may resolve.

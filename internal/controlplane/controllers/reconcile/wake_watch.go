@@ -16,6 +16,9 @@ import (
 // WatchChanges returns a hub that receives the cluster's changes until ctx is canceled. The caller starts the informers.
 func WatchChanges(ctx context.Context, informers informer.Factory, client metadata.Interface) (*Hub, error) {
 	h := new(Hub)
+	if err := h.holds.watch(informer.Namespaces(informers).Informer()); err != nil {
+		return nil, fmt.Errorf("watch namespaces: %w", err)
+	}
 	for r, rule := range sharedRules {
 		p := publisher{h, rule}
 		_, err := informers.Informer(r).AddEventHandler(contain.Handler("wake", cache.ResourceEventHandlerFuncs{

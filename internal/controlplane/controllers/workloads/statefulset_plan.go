@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	podspec "github.com/proa-project/proa/internal/kube/pods"
 )
 
 // templateVersion is a revision's name and template.
@@ -242,8 +243,10 @@ func (w *statefulSetPlanner) create(index int) {
 
 // replaceIdle deletes an outdated pod that has no running container. Such a pod may never become ready, for example
 // because of a bad image that the update fixes, and would block the update.
+// A restored pod is only about to start again, and its replacement would run the update on the restored data.
 func (w *statefulSetPlanner) replaceIdle(p *v1.Pod) {
-	if w.old(p) && !runsContainer(p) {
+	isReturning := isRestored(p) && isStarting(p, w.now)
+	if w.old(p) && !runsContainer(p) && !isReturning {
 		w.deleteOutdated(p)
 		if !isStarting(p, w.now) {
 			w.step.stuck = p
@@ -264,10 +267,12 @@ func isStarting(p *v1.Pod, now time.Time) bool {
 	}
 	unschedulable := func(c v1.PodCondition) bool { return c.Reason == v1.PodReasonUnschedulable }
 
-	return p.Status.Phase == v1.PodPending && now.Sub(p.CreationTimestamp.Time) < startTime &&
+	return p.Status.Phase == v1.PodPending && (now.Sub(p.CreationTimestamp.Time) < startTime || isRestored(p)) &&
 		!slices.ContainsFunc(p.Status.Conditions, unschedulable) &&
 		!slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), failed)
 }
+
+func isRestored(p *v1.Pod) bool { return p.Annotations[podspec.RestoredAnnotation] != "" }
 
 func runsContainer(p *v1.Pod) bool {
 	if len(p.Status.ContainerStatuses) == 0 {

@@ -7,10 +7,8 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/proa-project/proa/internal/kube/missingdata"
 	"github.com/proa-project/proa/internal/userdata"
@@ -26,28 +24,17 @@ type pendingClaim struct {
 	size    int64
 }
 
-// prepareClaim decides how a claim gets its data. It sets the outcome of one that package mover creates.
-func (r *restore) prepareClaim(it item, volumes map[string]userdata.Volume, info archive.Info) error {
-	var saved, wanted v1.PersistentVolumeClaim
-	convert := runtime.DefaultUnstructuredConverter.FromUnstructured
-	if err := errors.Join(convert(it.saved.Object, &saved), convert(it.object.Object, &wanted)); err != nil {
-		return err
-	}
+var claimKind = v1.SchemeGroupVersion.WithKind("PersistentVolumeClaim").GroupKind()
 
-	volume, isBound := volumeOf(&saved, volumes)
+// prepareClaim decides how a claim gets its data. Package mover creates it if there is none of that name.
+func (r *restore) prepareClaim(saved *v1.PersistentVolumeClaim, name string, volumes map[string]userdata.Volume, info archive.Info) error {
+	volume, isBound := volumeOf(saved, volumes)
 	if !isBound || volume.Place != userdata.InStorage {
-		if r.Claim != "" {
-			return errors.New("the backup lacks its data, because it had no volume that proa has provisioned")
-		}
-		r.prepareForeign(it, &saved, volume, isBound)
-		return nil
+		return errors.New("the backup lacks its data, because it had no volume that proa has provisioned")
 	}
 
-	r.outcomes[it.object] = kept
-	wanted.Spec.VolumeName = ""
-	wanted.Spec.DataSource = nil
-	wanted.Spec.DataSourceRef = nil
-	claim, err := r.data.Add(&wanted, volume)
+	wanted := newClaim(saved, r.AsNamespace, name)
+	claim, err := r.data.Add(wanted, volume)
 	switch keeps, isKept := errors.AsType[mover.KeptError](err); {
 	case isKept && keeps.IsRestored:
 		r.Cluster.Notify.Infof("%s/%s was restored from this backup before; --overwrite does that again", wanted.Namespace, wanted.Name)
@@ -70,10 +57,28 @@ func (r *restore) receiverOf(id archive.VolumeID) *receiver {
 	return &receiver{open: func() (delta.Filler, error) { return r.data.Receive(claim.Incoming) }}
 }
 
+// newClaim returns a claim like a saved one, as a client would create it.
+func newClaim(saved *v1.PersistentVolumeClaim, namespace, name string) *v1.PersistentVolumeClaim {
+	claim := saved.DeepCopy()
+	claim.ObjectMeta = metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: claim.Labels, Annotations: claim.Annotations}
+	for _, key := range []string{
+		storagehelpers.AnnBindCompleted, storagehelpers.AnnBoundByController, storagehelpers.AnnSelectedNode,
+		storagehelpers.AnnStorageProvisioner, storagehelpers.AnnBetaStorageProvisioner,
+	} {
+		delete(claim.Annotations, key)
+	}
+	missingdata.Release(claim)
+	claim.Spec.VolumeName = ""
+	claim.Spec.DataSource = nil
+	claim.Spec.DataSourceRef = nil
+	claim.Status = v1.PersistentVolumeClaimStatus{}
+	return claim
+}
+
 // checkRestarts rejects a restore that would undo an upgrade while its pods run. Their controllers would start the later
 // release on the restored data, which that may convert, before they act on the restored workloads.
 func (r *restore) checkRestarts(savedImages map[string]bool) error {
-	if r.Claim != "" || !r.Overwrite {
+	if !r.Overwrite {
 		return nil
 	}
 	for _, claim := range r.pending {
@@ -96,24 +101,6 @@ func checkImages(pods []*v1.Pod, saved map[string]bool) error {
 	return nil
 }
 
-// prepareForeign is for a claim whose data no backup has. It asks for the same volume again, and so never starts empty.
-// A copy asks for one that does not exist.
-func (r *restore) prepareForeign(it item, saved *v1.PersistentVolumeClaim, volume userdata.Volume, isBound bool) {
-	switch {
-	case saved.Spec.VolumeName == "":
-	case r.AsNamespace != r.Namespace:
-		name := "not-in-backup-" + string(saved.UID)
-		_ = unstructured.SetNestedField(it.object.Object, name, "spec", "volumeName") // the spec is a map
-		r.result.Lacking = append(r.result.Lacking, fmt.Sprintf("%s/%s waits for a volume named %s: the original's is not in the backup",
-			r.AsNamespace, saved.Name, name))
-	case isBound:
-		if reason := missingdata.Reason(saved); reason != "" { // its node releases it if the volume has data by now
-			_ = unstructured.SetNestedField(it.object.Object, reason, "metadata", "annotations", missingdata.Annotation) // those are a map
-		}
-		r.foreign = append(r.foreign, volume)
-	}
-}
-
 // prepareFromVolumes is for the backup of an agent, which has no objects. The cluster's own name the claim's directory.
 func (r *restore) prepareFromVolumes(info archive.Info) error {
 	if r.Claim == "" {
@@ -133,13 +120,7 @@ func (r *restore) prepareFromVolumes(info archive.Info) error {
 		volume.Nodes = nil // it may have moved since
 		volumes[volume.Name] = volume
 	}
-
-	claim.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: claimKind}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(claim)
-	if err != nil {
-		return err
-	}
-	return r.prepareObjects([]*unstructured.Unstructured{{Object: fields}}, volumes, info)
+	return r.prepareOneClaim(claim, volumes, info)
 }
 
 // checkData notes what the backup has of each claim. Only its end has that record.
@@ -184,37 +165,5 @@ func (r *restore) restoreClaims() error {
 		}
 	}
 	slices.SortFunc(r.result.Claims, func(a, b RestoredClaim) int { return cmp.Compare(a.Claim, b.Claim) })
-
-	if err := r.write(claims, claims); err != nil {
-		return err
-	}
-	for _, volume := range r.foreign {
-		if err := r.rebind(volume); err != nil {
-			return fmt.Errorf("volume %s: %w", volume.Title(), err)
-		}
-	}
 	return nil
-}
-
-// rebind offers a retained volume to the new claim of its old claim's name.
-func (r *restore) rebind(saved userdata.Volume) error {
-	volumes := r.Cluster.API.CoreV1().PersistentVolumes()
-	volume, err := volumes.Get(r.ctx, saved.Name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		r.result.Lacking = append(r.result.Lacking, saved.Claim+" waits for the volume "+saved.Name+", which is gone, and not in the backup")
-		return nil
-	} else if err != nil {
-		return err
-	}
-
-	ref := cmp.Or(volume.Spec.ClaimRef, new(v1.ObjectReference))
-	isRetained := volume.Status.Phase == v1.VolumeReleased && volume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain
-	if !isRetained || ref.Namespace != r.Namespace || ref.Namespace+"/"+ref.Name != saved.Claim {
-		return nil
-	}
-	ref.UID = ""
-	ref.ResourceVersion = ""
-	r.Cluster.Notify.Infof("%s gets the retained volume %s again, with its present data", saved.Claim, saved.Name)
-	_, err = volumes.Update(r.ctx, volume, metav1.UpdateOptions{})
-	return err
 }

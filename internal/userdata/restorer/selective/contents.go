@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -98,7 +99,9 @@ const claimsDir, namespacesDir = "persistentvolumeclaims", "namespaces"
 func (s *state) namespaces(ctx context.Context) (all []Namespace, _ error) {
 	counts := map[string]int{}
 	for key := range s.values {
-		counts[namespaceOf(key)]++
+		if !strings.HasPrefix(key, "events/") {
+			counts[namespaceOf(key)]++
+		}
 	}
 	objects, err := s.below(ctx, namespacesDir)
 	for _, o := range objects {

@@ -10,15 +10,12 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apiserver/pkg/server/options/encryptionconfig"
 	"k8s.io/apiserver/pkg/storage/value"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/kube/etcdrecord"
+	"github.com/proa-project/proa/internal/kube/stored"
 	"github.com/proa-project/proa/internal/userdata"
 	"github.com/proa-project/proa/internal/userdata/archive"
 )
@@ -56,18 +53,18 @@ func namespaceOf(key string) string {
 }
 
 // objectsIn returns the objects of a namespace.
-func (s *state) objectsIn(ctx context.Context, namespace string) ([]*unstructured.Unstructured, error) {
+func (s *state) objectsIn(ctx context.Context, namespace string) ([]stored.Object, error) {
 	objects, err := s.decodeAll(ctx, s.keys(func(key string) bool { return namespaceOf(key) == namespace }))
-	return slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetNamespace() != namespace }), err
+	return slices.DeleteFunc(objects, func(o stored.Object) bool { return o.GetNamespace() != namespace }), err
 }
 
 // below returns the objects whose keys begin with a directory.
-func (s *state) below(ctx context.Context, dir string) ([]*unstructured.Unstructured, error) {
+func (s *state) below(ctx context.Context, dir string) ([]stored.Object, error) {
 	return s.decodeAll(ctx, s.keys(func(key string) bool { return strings.HasPrefix(key, dir+"/") }))
 }
 
 // get returns nil if there is no such key.
-func (s *state) get(ctx context.Context, key string) (*unstructured.Unstructured, error) {
+func (s *state) get(ctx context.Context, key string) (stored.Object, error) {
 	if s.values[key] == nil {
 		return nil, nil
 	}
@@ -78,7 +75,7 @@ func (s *state) get(ctx context.Context, key string) (*unstructured.Unstructured
 	return object, nil
 }
 
-func (s *state) decodeAll(ctx context.Context, keys []string) (objects []*unstructured.Unstructured, _ error) {
+func (s *state) decodeAll(ctx context.Context, keys []string) (objects []stored.Object, _ error) {
 	for _, key := range keys {
 		object, err := s.get(ctx, key)
 		if err != nil {
@@ -91,32 +88,19 @@ func (s *state) decodeAll(ctx context.Context, keys []string) (objects []*unstru
 	return objects, nil
 }
 
-func (s *state) decode(ctx context.Context, key string) (*unstructured.Unstructured, error) {
+func (s *state) decode(ctx context.Context, key string) (stored.Object, error) {
 	data, err := s.decrypt(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	object := new(unstructured.Unstructured)
-	if bytes.HasPrefix(data, []byte("{")) { // a custom resource
-		return object, object.UnmarshalJSON(data)
-	}
-
-	typed, kind, err := protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Decode(data, nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	if object.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(typed); err != nil {
-		return nil, err
-	}
-	object.SetGroupVersionKind(*kind)
-	return object, nil
+	return stored.Decode(data)
 }
 
 // decrypt tries the keys of each resource, because a key in etcd does not name its API group.
 func (s *state) decrypt(ctx context.Context, key string) ([]byte, error) {
-	stored := s.values[key]
-	if !bytes.HasPrefix(stored, []byte("k8s:enc:")) {
-		return stored, nil
+	data := s.values[key]
+	if !bytes.HasPrefix(data, []byte("k8s:enc:")) {
+		return data, nil
 	}
 	if s.transformers == nil && s.encryption != nil {
 		loaded, err := encryptionconfig.LoadEncryptionConfig(ctx, pathOf(s.encryption), false, "proa")
@@ -128,7 +112,7 @@ func (s *state) decrypt(ctx context.Context, key string) ([]byte, error) {
 
 	failure := fmt.Errorf("%w: it lacks the encryption keys", archive.ErrCorrupt)
 	for _, transformer := range s.transformers {
-		plain, _, err := transformer.TransformFromStorage(ctx, stored, value.DefaultContext(keyPrefix+key))
+		plain, _, err := transformer.TransformFromStorage(ctx, bytes.Clone(data), value.DefaultContext(keyPrefix+key))
 		// AES-CBC can accept a wrong key of the same name.
 		if err == nil && (bytes.HasPrefix(plain, []byte("k8s\x00")) || bytes.HasPrefix(plain, []byte(`{"`))) {
 			return plain, nil
@@ -153,11 +137,12 @@ func (s *state) volumes(ctx context.Context) (map[string]userdata.Volume, error)
 	return byName, err
 }
 
-func typedBelow[T any](ctx context.Context, s *state, dir string) ([]T, error) {
+func typedBelow[T any](ctx context.Context, s *state, dir string) (typed []T, _ error) {
 	objects, err := s.below(ctx, dir)
-	typed := make([]T, len(objects))
-	for i := 0; i < len(objects) && err == nil; i++ {
-		err = runtime.DefaultUnstructuredConverter.FromUnstructured(objects[i].Object, &typed[i])
+	for _, object := range objects {
+		if o, ok := any(object).(*T); ok {
+			typed = append(typed, *o)
+		}
 	}
 	return typed, err
 }

@@ -1,0 +1,171 @@
+package selective
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/proa-project/proa/internal/kube/restoring"
+	"github.com/proa-project/proa/internal/kube/stored"
+)
+
+// This file orders the writes. An owner follows its dependents, so that the controller which it wakes finds its earlier work.
+// Operators may set no owners, so custom resources follow the built-in kinds, and the older ones follow what they may have
+// caused. Pods come with the other dependents, but are gated until the last wave.
+
+// The lowest levels of the objects that make something run. An owner's level is above those of its dependents.
+const (
+	workloadLevel = 1
+	customLevel   = 1 << 20
+)
+
+// maxWaves limits the pauses. The last of them has all further levels, in order.
+const maxWaves = 8
+
+// levels returns the level of each written step.
+func (p *plan) levels() map[*step]int {
+	dependents := map[types.UID][]*step{}
+	for _, s := range p.steps {
+		for _, ref := range s.GetOwnerReferences() {
+			if s.isWritten() {
+				dependents[ref.UID] = append(dependents[ref.UID], s)
+			}
+		}
+	}
+
+	levels := map[*step]int{}
+	var levelOf func(*step) int
+	levelOf = func(s *step) int {
+		if level, isKnown := levels[s]; isKnown { // or is in a cycle of owners
+			return level
+		}
+		levels[s] = lowestLevel(s.Object)
+		for _, dependent := range dependents[s.GetUID()] {
+			levels[s] = max(levels[s], levelOf(dependent)+1)
+		}
+		return levels[s]
+	}
+	for _, s := range p.steps {
+		if s.isWritten() {
+			levelOf(s)
+		}
+	}
+	return levels
+}
+
+func lowestLevel(o stored.Object) int {
+	switch _, isPod := o.(*v1.Pod); {
+	case stored.IsCustom(o):
+		return customLevel
+	case !isPod && stored.PodSpec(o) != nil:
+		return workloadLevel
+	}
+	return 0
+}
+
+// waves returns the writes of a plan, or none if the namespace has everything. Events expire after eventTTL.
+func (p *plan) waves(eventTTL time.Duration) ([]restoring.Wave, error) {
+	levels := p.levels()
+	steps := slices.SortedStableFunc(slices.Values(p.steps), func(a, b *step) int {
+		return cmp.Or(cmp.Compare(levels[a], levels[b]), b.GetCreationTimestamp().Compare(a.GetCreationTimestamp().Time))
+	})
+
+	var waves []restoring.Wave
+	var start restoring.Wave
+	previous := -1
+	for _, s := range steps {
+		if pod, isPod := s.Object.(*v1.Pod); isPod && (s.action == create && willRun(pod) || isGated(s.live.Object)) {
+			start.Patches = append(start.Patches, startPatch(pod))
+		}
+		patches := p.patchesOf(s)
+		if !s.isWritten() && len(patches) == 0 {
+			continue
+		}
+
+		if levels[s] != previous && len(waves) < maxWaves {
+			waves = append(waves, restoring.Wave{})
+		}
+		previous = levels[s]
+		wave := &waves[len(waves)-1]
+		wave.Ordered = levels[s] >= customLevel || len(waves) == maxWaves
+		wave.Patches = append(wave.Patches, patches...)
+		if s.isWritten() {
+			value, err := valueOf(s, eventTTL)
+			if err != nil {
+				return nil, err
+			}
+			wave.Values = append(wave.Values, value)
+		}
+	}
+
+	if len(start.Patches) > 0 {
+		waves = append(waves, start)
+	}
+	return waves, nil
+}
+
+func valueOf(s *step, eventTTL time.Duration) (value restoring.Value, err error) {
+	object := s.Object
+	switch o := object.(type) {
+	case *v1.Event:
+		value.TTL = eventTTL
+	case *v1.Pod:
+		if willRun(o) {
+			gated := o.DeepCopy()
+			gated.Spec.NodeName = ""
+			gated.Spec.SchedulingGates = append(gated.Spec.SchedulingGates, v1.PodSchedulingGate{Name: restoring.Gate})
+			object = gated
+		}
+	}
+
+	value.Revision = s.live.revision
+	if value.Data, err = stored.Encode(object); err != nil {
+		return value, fmt.Errorf("encode %s: %w", stored.Title(object), err)
+	}
+	return value, nil
+}
+
+// patchesOf returns what ties an object to others that exist.
+func (p *plan) patchesOf(s *step) (patches []restoring.Patch) {
+	if s.action == omit {
+		return nil
+	}
+	if s.action == keep {
+		if owners := p.returningOwners(s); owners != nil {
+			patches = append(patches, patchOf(s.live.Object, fields{"metadata": fields{"ownerReferences": owners}}))
+		}
+	}
+
+	// A volume that named the claim's UID any earlier would be released, and lose its data.
+	if s.volume != nil {
+		patches = append(patches, patchOf(s.volume, fields{
+			"metadata": fields{"annotations": fields{restoring.FromAnnotation: nil}},
+			"spec":     fields{"claimRef": referenceTo(s.Object, s.GetUID())},
+			"status":   fields{"phase": v1.VolumeBound, "message": nil},
+		}))
+	}
+	return patches
+}
+
+func referenceTo(claim stored.Object, uid types.UID) *v1.ObjectReference {
+	return &v1.ObjectReference{APIVersion: "v1", Kind: claimKind.Kind, Namespace: claim.GetNamespace(), Name: claim.GetName(), UID: uid}
+}
+
+func startPatch(pod *v1.Pod) restoring.Patch {
+	gates := slices.DeleteFunc(slices.Clone(pod.Spec.SchedulingGates), func(g v1.PodSchedulingGate) bool { return g.Name == restoring.Gate })
+	return patchOf(pod, fields{
+		"spec": fields{"nodeName": pod.Spec.NodeName, "schedulingGates": gates}, "status": fields{"conditions": pod.Status.Conditions},
+	})
+}
+
+type fields = map[string]any
+
+func patchOf(o stored.Object, merge fields) restoring.Patch {
+	data, _ := json.Marshal(merge) // it has only API types
+	return restoring.Patch{Kind: stored.KindOf(o), Name: o.GetName(), UID: o.GetUID(), Merge: data}
+}
