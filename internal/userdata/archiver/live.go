@@ -56,7 +56,9 @@ func (s Live) WriteSelective(ctx context.Context, w io.Writer, request io.Reader
 	if err != nil {
 		return err
 	}
-	return s.write(ctx, w, archive.WriteUncompressed, true, true, s.volumeOptions(true, parent))
+	return s.watching(ctx, w, s.volumeOptions(true, parent), func(ctx context.Context, w io.Writer, options VolumeOptions) error {
+		return s.write(ctx, w, archive.WriteUncompressed, true, true, options)
+	})
 }
 
 func (s Live) write(ctx context.Context, w io.Writer, encode archive.Encoding, volumes, imageArchives bool, options VolumeOptions) error {
@@ -140,7 +142,9 @@ func (s Live) WriteVolumes(ctx context.Context, w io.Writer, selective bool, req
 	if err != nil {
 		return err
 	}
-	return WriteVolumes(ctx, w, s.Layout, s.info(), s.volumeOptions(selective, parent))
+	return s.watching(ctx, w, s.volumeOptions(selective, parent), func(ctx context.Context, w io.Writer, options VolumeOptions) error {
+		return WriteVolumes(ctx, w, s.Layout, s.info(), options)
+	})
 }
 
 // Schedule returns the schedule of the cluster's snapshots.

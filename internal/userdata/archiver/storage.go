@@ -36,6 +36,8 @@ type VolumeOptions struct {
 	Reserve   diskspace.Reserve
 	// Parent, if set, is what a repository has of the volumes. The archive is then chunked.
 	Parent *repository.Parent
+
+	hung map[string]bool // the volumes whose disks do not respond
 }
 
 // volume is an entry of a node's storage directory. If --volumes-dir has put it elsewhere, a backup has its data in place
@@ -151,8 +153,12 @@ func (a *archiver) selectVolumes(storage, name string) (map[string]volume, error
 			continue
 		}
 
-		if isSealed {
-			if err := a.leaveOut(v, fmt.Errorf("%q: %w", v.entry, errSealed)); err != nil {
+		if isSealed || a.options.hung[own] {
+			problem := errHung
+			if isSealed {
+				problem = errSealed
+			}
+			if err := a.leaveOut(v, fmt.Errorf("%q: %w", v.entry, problem)); err != nil {
 				return nil, err
 			}
 			continue
