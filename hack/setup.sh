@@ -14,6 +14,7 @@
 #   setup.sh kustomize        Kustomize from conda-forge, in bin/kustomize
 #   setup.sh spark            Java, and Spark 3 and 4 from conda-forge, in bin/spark3 and bin/spark4
 #   setup.sh seaweedfs        an S3 server from conda-forge, in bin/seaweedfs
+#   setup.sh current-restic   restic from conda-forge, in bin/restic; Debian 12 has no `restic repair`
 #   setup.sh kubernetes       upstream's components from conda-forge, in bin/kubernetes
 #   setup.sh etcd-server      Debian 13's etcd, unpacked in bin/etcd
 #   setup.sh dockerd          Debian 13's Docker, unpacked in bin/docker so that no service starts
@@ -66,7 +67,7 @@ for what in "$@"; do
     sshd) want ssh openssh-client; want sshd openssh-server; services[openssh-server]=ssh ;;
     igzip) want igzip isal ;;
     redis-server) want redis-server; services[redis-server]=redis-server ;;
-    busybox | debian-archive-keyring | etcd-server | helm | kubernetes | kustomize | runsc | seaweedfs | traefik) ;; # below
+    busybox | current-restic | debian-archive-keyring | etcd-server | helm | kubernetes | kustomize | runsc | seaweedfs | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -139,6 +140,7 @@ from_conda() {
 }
 for what in "$@"; do
   case $what in
+    current-restic) from_conda restic restic "restic>=0.18" ;;
     helm) from_conda helm helm kubernetes-helm=4.2.0 ;;
     kubernetes) [ -n "${KUBERNETES_BIN:-}" ] || from_conda kubernetes kubelet kubernetes-{server,node,client}=1.34.3 etcd coredns ;;
     kustomize) from_conda kustomize kustomize kustomize=5 ;;

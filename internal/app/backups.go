@@ -47,6 +47,9 @@ func (s *system) startBackups(ctx context.Context, components *errgroup.Group) {
 		})
 	}
 	if s.hasOffsiteBackups() {
+		if err := etcd.NoteHome(s.layout.Etcd()); err != nil {
+			s.log.Warn("Failed to record this host, so a clone of it may pass for it", "err", err)
+		}
 		components.Go(func() error { s.offsiteBackups().Enroll(ctx); return nil })
 	}
 	if !s.hasSnapshots() && !s.hasOffsiteBackups() {
@@ -94,7 +97,7 @@ func (s *system) backupStatus(ctx context.Context) (status *control.Backup, all 
 func (s *system) offsiteBackups() schedule.Schedule {
 	store := s.controlPlane.etcd.get()
 	schedule := schedule.Schedule{
-		Settings: s.config.Backup, Origin: schedule.OriginOf(s.cluster.ID, store.Incarnation()), Node: s.cluster.Node,
+		Settings: s.config.Backup.Complete(), Origin: schedule.OriginOf(s.cluster.ID, store.Incarnation()), Node: s.cluster.Node,
 		Etcd: store.Client(), Open: s.openBucket, Write: s.writeOffsiteBackup, Stored: s.noteBackup,
 		Local:   schedule.Local{Dir: s.layout.Snapshots(), Reserve: s.backups().Reserve},
 		Started: s.began, Now: wallclock.System.Now, Log: s.log,
@@ -104,6 +107,8 @@ func (s *system) offsiteBackups() schedule.Schedule {
 		EarlierKeys:  s.controlPlane.backupKey.Earlier,
 		Predecessors: etcd.Predecessors(s.layout.Etcd()),
 		Retirements:  s.retirements,
+		IsClone:      func() bool { return etcd.IsClone(s.layout.Etcd()) },
+		AdoptClone:   func() error { return etcd.Rehome(s.layout.Etcd()) },
 		Ready:        func() bool { return s.checkReady() == nil && !s.controlPlane.settings.get().Changing() },
 	}
 	schedule.Settings.S3Config = s.config.S3File()

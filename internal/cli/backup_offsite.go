@@ -152,8 +152,11 @@ func hasBackups(l layout.Layout, name, node string) bool {
 	return settings.IsBucket(name) || err == nil && info.IsDir() && !isSnapshot && restorer.FindSetAside(l, name, node) == ""
 }
 
-// downloadBackup makes the backup that url names, or the latest one below it, the source of a restore.
-func (h owner) downloadBackup(ctx context.Context, opts command.RestoreOptions, url string, c *restorer.Config) (io.Closer, error) {
+// downloadBackup makes the backup that url names, or the latest one below it, the source of a restore. It ignores the
+// sequence numbers from below on, unless that is 0.
+func (h owner) downloadBackup(
+	ctx context.Context, opts command.RestoreOptions, url string, below int64, c *restorer.Config,
+) (io.Closer, error) {
 	store, name, err := locateBackups(ctx, h.layout, url, opts.S3Config)
 	if err != nil {
 		return nil, err
@@ -167,7 +170,7 @@ func (h owner) downloadBackup(ctx context.Context, opts command.RestoreOptions, 
 		if err := cmp.Or(listErr, err); err != nil {
 			return nil, err
 		}
-		if all, err = backupsBefore(all, opts.Before); err != nil {
+		if all, err = backupsBefore(all, opts.Before, below); err != nil {
 			return nil, fmt.Errorf("%s: %w", url, err)
 		}
 		latest, err := schedule.Latest(all, takeovers, config.PeekCluster(h.layout).ID)
@@ -185,7 +188,7 @@ func (h owner) downloadBackup(ctx context.Context, opts command.RestoreOptions, 
 			return nil, fmt.Errorf("%s: %w", url, err)
 		}
 		name = latest.Name()
-		fmt.Fprintln(h.progress, "The latest backup"+describeBefore(opts.Before), "is", store.URL(name))
+		fmt.Fprintln(h.progress, "The latest backup"+describeBefore(opts.Before, below), "is", store.URL(name))
 		if latest.Contents == schedule.SomeVolumes && len(all) > 1 {
 			fmt.Fprintln(h.progress, "It may lack volumes that an earlier backup has; --list prints them all")
 		}

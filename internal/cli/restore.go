@@ -56,7 +56,7 @@ func (h owner) Restore(ctx context.Context, opts command.RestoreOptions, args []
 	case opts.List:
 		return h.listBucket(ctx, opts, name)
 	case hasBackups(c.Layout, name, opts.Node):
-		download, err := h.downloadBackup(ctx, opts, name, &c)
+		download, err := h.downloadBackup(ctx, opts, name, 0, &c)
 		if err != nil {
 			return err
 		}

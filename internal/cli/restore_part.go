@@ -90,36 +90,44 @@ func namePart(opts command.RestoreOptions) (c selective.Config, _ error) {
 	return c, nil
 }
 
-func backupsBefore(all []schedule.Object, before command.Moment) ([]schedule.Object, error) {
-	if before.IsZero() {
+// backupsBefore returns the backups that are dated before a time, and that precede a sequence number. Either may be zero.
+func backupsBefore(all []schedule.Object, before command.Moment, sequence int64) ([]schedule.Object, error) {
+	if before.IsZero() && sequence == 0 {
 		return all, nil
 	}
-	if all = slices.DeleteFunc(all, func(o schedule.Object) bool { return !o.Created.Before(before.Time) }); len(all) == 0 {
-		return nil, fmt.Errorf("there is no backup%s", describeBefore(before))
+	all = slices.DeleteFunc(all, func(o schedule.Object) bool {
+		return !before.IsZero() && !o.Created.Before(before.Time) || sequence > 0 && o.Sequence >= sequence
+	})
+	if len(all) == 0 {
+		return nil, fmt.Errorf("there is no backup%s", describeBefore(before, sequence))
 	}
 	return all, nil
 }
 
-func describeBefore(before command.Moment) string {
+func describeBefore(before command.Moment, sequence int64) string {
+	if sequence > 0 {
+		return fmt.Sprintf(" before number %06d", sequence)
+	}
 	if before.IsZero() {
 		return ""
 	}
 	return " before " + before.String()
 }
 
-// readSource passes the backup that a name selects to read. If that was the latest of several, it returns its time.
+// readSource passes the backup that a name selects to read. If that was the latest of several, it returns its sequence
+// number, which the next call takes as below to get the one before it.
 func (h owner) readSource(
-	ctx context.Context, opts command.RestoreOptions, name string, c restorer.Config, read func(repository.Backup) error,
-) (chosen time.Time, _ error) {
+	ctx context.Context, opts command.RestoreOptions, name string, below int64, c restorer.Config, read func(repository.Backup) error,
+) (chosen int64, _ error) {
 	switch {
 	case hasBackups(c.Layout, name, ""):
-		download, err := h.downloadBackup(ctx, opts, name, &c)
+		download, err := h.downloadBackup(ctx, opts, name, below, &c)
 		if err != nil {
 			return chosen, err
 		}
 		defer func() { _ = download.Close() }()
 		if !schedule.IsFile(name) {
-			chosen = schedule.CreatedOf(path.Base(c.File))
+			chosen = schedule.SequenceOf(path.Base(c.File))
 		}
 	case restorer.FindSetAside(c.Layout, name, "") != "":
 		return chosen, fmt.Errorf("%s is what a restore has set aside, and can only be restored as a whole", name)
@@ -145,7 +153,7 @@ const watcherLag = 250 * time.Millisecond
 
 func (h owner) restorePart(ctx context.Context, opts command.RestoreOptions, name string, from restorer.Config) error {
 	if opts.Contents {
-		_, err := h.readSource(ctx, opts, name, from, func(source repository.Backup) error {
+		_, err := h.readSource(ctx, opts, name, 0, from, func(source repository.Backup) error {
 			contents, err := selective.List(ctx, source)
 			if err != nil {
 				return err
@@ -176,16 +184,17 @@ func (h owner) restorePart(ctx context.Context, opts command.RestoreOptions, nam
 	c.SetAside = aside.add
 	c.IsLatest = opts.Before.IsZero() && hasBackups(h.layout, name, "") && !schedule.IsFile(name)
 
+	var below int64
 	for {
 		var result selective.Result
-		chosen, err := h.readSource(ctx, opts, name, from, func(source repository.Backup) (err error) {
+		chosen, err := h.readSource(ctx, opts, name, below, from, func(source repository.Backup) (err error) {
 			result, err = selective.Restore(ctx, source, c)
 			return err
 		})
 		absent, isAbsent := errors.AsType[selective.AbsentError](err)
-		if isAbsent && !chosen.IsZero() {
+		if isAbsent && chosen > 0 {
 			h.notices().Infof("Looking for an earlier one, because %v", absent)
-			opts.Before.Time = chosen
+			below = chosen
 			continue
 		}
 

@@ -161,6 +161,11 @@ func (r request) withSaved(current settings.Values) (_ request, notices []string
 	if r, err = r.over(inherited); err != nil {
 		return r, nil, advice.Errorf("the saved setting %w; pass another value, or restore the defaults with %s", err, advice.Run("up --reset"))
 	}
+	defaults := r.scheduleDefaults(current)
+	if r, err = r.over(defaults); err != nil {
+		return r, nil, err
+	}
+	given = given.With(defaults)
 	r.previous = current
 	r.Requested = r.requested(given, dropped)
 
@@ -177,6 +182,13 @@ func (r request) withSaved(current settings.Values) (_ request, notices []string
 		notices = append(notices, fmt.Sprint("No longer using ", open.Only(dropped.Has)))
 	}
 	return r, notices, nil
+}
+
+// scheduleDefaults returns settings.ScheduleDefaults for the cluster, of which another server may have received the flags.
+func (r request) scheduleDefaults(current settings.Values) settings.Values {
+	before := current.With(persist.WithOverrides(r.Layout, current))
+	kept := before.Only(func(name string) bool { return !slices.Contains(r.reset, name) })
+	return settings.ScheduleDefaults(before, kept.With(r.values), r.reset)
 }
 
 // inherit returns the flags that keep the current settings, except for those that the request resets. With several

@@ -38,3 +38,27 @@ func TestBackupsGoToABucketOrAnAbsolutePath(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewScheduleGetsTheNewDefaults(t *testing.T) {
+	on, short := Values{"backup-to": {"/nas"}}, Values{"backup-to": {"/nas"}, "backup-interval": {"12h0m0s"}}
+	const calendar = "--backup-keep=last=14,hourly=24,daily=14"
+	for name, c := range map[string]struct {
+		before, after Values
+		reset, want   string
+	}{
+		"none":            {nil, nil, "", ""},
+		"new":             {nil, on, "", "--backup-interval=1h0m0s " + calendar},
+		"new with a flag": {nil, short, "", calendar},
+		"existing":        {on, on, "all", ""},
+		"moved":           {on, Values{"backup-to": {"/other"}}, "", ""},
+		"reset":           {on, on, "backup-keep", calendar},
+		"suspended":       {on, Values{"backup-to": nil}, "", "--backup-interval=12h0m0s --backup-keep=14"},
+	} {
+		if got := ScheduleDefaults(c.before, c.after, []string{c.reset}).String(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+	if s, err := Resolve(on); err != nil || s.Backup.Complete().Interval.Hours() != 12 || s.Backup.Complete().Keep != (Keep{Last: 14}) {
+		t.Errorf("an earlier release's schedule has %+v, %v; want 14 backups, one every 12 hours", s.Backup.Complete(), err)
+	}
+}

@@ -441,12 +441,12 @@ func backupSettings(s *Settings) []Setting {
 		Help: "s3://BUCKET/PREFIX or a directory to upload backups to regularly",
 	}, {
 		Name: "backup-interval", Scope: ClusterScope, value: one(&s.Backup.Interval, durationFrom(time.Second)),
-		Default: "12h0m0s", Traits: Portable | Protected,
-		Help: "interval between off-site backups",
-	}, {
-		Name: "backup-keep", Scope: ClusterScope, value: one(&s.Backup.Keep, keep), Default: "14",
 		Traits: Portable | Protected,
-		Help:   "scheduled off-site backups to keep: a number, or a calendar such as hourly=24,daily=14,monthly=6",
+		Help:   "interval between off-site backups (a new schedule gets 1h)",
+	}, {
+		Name: "backup-keep", Scope: ClusterScope, value: one(&s.Backup.Keep, keep),
+		Traits: Portable | Protected,
+		Help:   "scheduled off-site backups to keep: a number, or a calendar (a new schedule gets last=14,hourly=24,daily=14)",
 	}, {
 		Name: "backup-volumes", Scope: ClusterScope, value: one(&s.Backup.Volumes, boolean), Default: "true", Traits: Portable | Protected,
 		Help: "include all nodes' local-path volumes in off-site backups",

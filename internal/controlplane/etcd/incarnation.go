@@ -71,9 +71,10 @@ func Predecessors(dir string) (all []int64) {
 }
 
 // NoteReplaced records in dir that its state is about to replace an earlier one of the same cluster, if old has any.
+// A clone of that state counts as none, because the original may still run.
 func NoteReplaced(dir, old string) error {
 	replaced, err := Incarnation(old)
-	if err != nil || !HasState(old) {
+	if err != nil || !HasState(old) || IsClone(old) {
 		return nil //nolint:nilerr // a restore must be able to replace a corrupt state
 	}
 	return atomicfile.WriteJSON(filepath.Join(memberDir(dir), predecessorsFile), append(Predecessors(old), replaced))

@@ -21,7 +21,7 @@ type Increment struct {
 	Repository *restic.Repository // with its index loaded
 	Location   archive.Location
 	Earlier    []restic.Snapshot // the latest first
-	Pending    restic.Snapshot   // the new one, without its tree
+	Pending    restic.Snapshot   // the new one; Save sets its tree
 	// Confirm is called before the restic snapshot is stored, and prevents that if it fails.
 	Confirm func() error
 	// Size is the size of the files without their holes, once all nodes have been received.
@@ -51,8 +51,7 @@ func (inc *Increment) Begin(ctx context.Context) (end func()) {
 
 // Save stores the restic snapshot, and adds the entry that refers to it.
 func (inc *Increment) Save(w *archive.Writer) (err error) {
-	s := inc.Pending
-	if s.Tree, err = inc.saveDir(inc.nodes); err != nil {
+	if inc.Pending.Tree, err = inc.saveDir(inc.nodes); err != nil {
 		return err
 	}
 	if err := inc.writer.Flush(); err != nil {
@@ -61,12 +60,12 @@ func (inc *Increment) Save(w *archive.Writer) (err error) {
 	if err := inc.Confirm(); err != nil {
 		return err
 	}
-	id, err := inc.writer.Save(s)
+	id, err := inc.writer.Save(inc.Pending)
 	if err != nil {
 		return err
 	}
 
-	ref, err := json.Marshal(reference{ID: id, Tree: s.Tree})
+	ref, err := json.Marshal(reference{ID: id, Tree: inc.Pending.Tree})
 	if err != nil {
 		return err
 	}

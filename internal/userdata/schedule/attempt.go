@@ -1,13 +1,14 @@
 package schedule
 
 import (
-	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
-	"slices"
-	"time"
+	"io/fs"
+	"strings"
 
 	"github.com/proa-project/proa/internal/sys/memory"
 	"github.com/proa-project/proa/internal/userdata/archive"
@@ -15,57 +16,46 @@ import (
 	"github.com/proa-project/proa/internal/userdata/repository/restic"
 )
 
-// attempt stores one backup, and only then deletes others. It ends the running attempt of r, unless it returns an error.
-func (s Schedule) attempt(ctx context.Context, r *record) error {
-	if len(s.Settings.Recipients) == 0 {
-		return s.attemptLocally(ctx, r)
-	}
+// attempt stores one backup. It ends the running attempt of the record, unless it returns an error.
+func (r *round) attempt(ctx context.Context) error {
 	defer memory.Conserve()()
-	store, err := s.Open()
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	repos, err := s.takeRepositories(ctx, store)
-	if err != nil {
-		return err
-	}
-	defer repos.close()
-	defer func() { r.Damage.note(repos.damaged, s.Now()) }()
-	abortErr := store.abortUnfinished(ctx, s.object(r.Running, StateOnly))
+	running := r.record.Running
+	_ = r.store.abortUnfinished(ctx, r.object(running, StateOnly)) // the sweep tries again, and reports a failure
 
-	if err := s.inherit(ctx, store); err != nil { // the backup is then provisional, and the next one tries again
-		s.Log.Warn("Failed to take over the backups", "err", err)
+	if inherits(r.survey.backups, r.survey.takeovers, r.Origin, r.Predecessors) {
+		if err := r.store.TakeOver(ctx, r.Origin); err != nil { // the backup is then provisional, and the next one tries again
+			r.Log.Warn("Failed to take over the backups", "err", err)
+		}
 	}
 
 	// The name says whether volumes are missing, and an upload cannot be renamed.
-	contents := r.contents(s.Settings)
-	result, err := s.upload(ctx, repos, r.Running, contents)
+	result, err := r.upload(ctx, r.record.contents(r.Settings))
 	awaitsVolumes := errors.Is(err, ErrIncomplete) && !result.began
 	if errors.Is(err, ErrIncomplete) {
-		if r.Failures == 0 && r.due(s.Settings, r.Running.Time) > 0 { // this attempt has only looked for the missing volumes
-			*r = r.postpone(awaitsVolumes, s.Now())
+		if r.record.Failures == 0 && r.record.due(r.Settings, running.Time) > 0 { // this attempt has only looked for the missing volumes
+			r.record = r.record.postpone(awaitsVolumes, r.Now())
 			return nil
 		}
-		result, err = s.upload(ctx, repos, r.Running, SomeVolumes)
+		result, err = r.upload(ctx, SomeVolumes)
 	}
 	if err != nil {
 		return err
 	}
 
-	s.Log.Info("Uploaded a backup", "name", result.Name())
-	s.stored(ctx, &r.Running, result.records)
-	*r = r.succeed(s.Settings, result.Object, result.records)
-	r.Good.describe(result, repos, s.Now())
-	if contest, err := s.contest(ctx, store); err == nil {
-		r.Contest = contest
+	r.Log.Info("Uploaded a backup", "name", result.Name())
+	r.stored(ctx, &r.record.Running, result.records)
+	r.record = r.record.succeed(r.Settings, result.Object, result.records)
+	good := &r.record.Good
+	good.Duration = r.Now().Sub(good.Time)
+	good.Uploaded = result.Size
+	good.Whole = oneLine(result.forbidden)
+	if result.increment != nil {
+		good.Size += result.increment.Size
+		good.Uploaded += result.increment.Repository.Uploaded()
+		good.Repository = result.increment.Location.Name
 	}
 	if awaitsVolumes {
-		*r = r.postpone(true, s.Now())
-	}
-	// The next uploader must know which copies are left. If this fails, step tries again.
-	if s.save(ctx, *r) == nil {
-		s.prune(ctx, repos, r, result, abortErr)
+		r.record = r.record.postpone(true, r.Now())
 	}
 	return nil
 }
@@ -76,45 +66,52 @@ func (s Schedule) object(a attempt, contents Contents) Object {
 
 type uploaded struct {
 	Object
-	sum       []byte // SHA-256
 	records   []archive.Record
 	increment *repository.Increment // nil if it has used no repository
+	unlock    func()                // of that
+	forbidden error                 // why the credentials cannot use one
 	began     bool                  // Write has produced data, even if it has then failed
 }
 
-func (s Schedule) upload(ctx context.Context, repos *repositories, a attempt, contents Contents) (u uploaded, err error) {
+func (r *round) upload(ctx context.Context, contents Contents) (u uploaded, err error) {
+	u.unlock = func() {}
+	defer func() { u.unlock() }()
+
+	// The storage may have lost the backups that have had the next numbers.
+	o := r.object(r.record.Running, contents)
+	o.Sequence = r.record.Storage.Sequence + 1
+
 	hash := sha256.New()
-	u.Object, err = repos.store.upload(ctx, s.object(a, contents), s.Settings.Recipients, hash, func(w io.Writer, o Object) (err error) {
-		u.records, err = s.Write(ctx, noticingWriter{w, &u.began}, contents, func() (_ *repository.Increment, err error) {
-			u.increment, err = repos.increment(ctx, o, a)
+	var e ledgerEntry
+	u.Object, err = r.store.upload(ctx, o, r.Settings.Recipients, hash, func(w io.Writer, o Object) (err error) {
+		u.records, err = r.Write(ctx, noticingWriter{w, &u.began}, contents, func() (*repository.Increment, error) {
+			err := r.beginIncrement(ctx, o, &u)
 			return u.increment, err
 		})
 		if err != nil {
 			return err
 		}
-		return repos.commit(ctx) // a former leader must not complete a backup whose data the next may have deleted
+
+		e.backup, _ = parseName(o.Name())
+		e.Retirements = r.record.Running.Retirements
+		if u.increment != nil {
+			e.Repository = u.increment.Location.Name
+			e.Tree = u.increment.Pending.Tree
+		}
+		r.ledger[o.Name()] = e
+		r.record.Storage.Sequence = o.Sequence
+		return r.save(ctx) // a former leader must not complete a backup whose data the next may have deleted
 	})
-	u.sum = hash.Sum(nil)
-	return u, err
-}
-
-// describe completes a good attempt.
-func (a *attempt) describe(u uploaded, repos *repositories, now time.Time) {
-	a.Duration = now.Sub(a.Time)
-	a.Uploaded = u.Size
-	a.Whole = oneLine(repos.forbidden)
-	if u.increment != nil {
-		a.Size += u.increment.Size
-		a.Uploaded += u.increment.Repository.Uploaded()
-		a.Repository = u.increment.Location.Name
+	if err != nil {
+		clear(r.opened) // the index may have blobs that are in no pack
+		return u, err
 	}
-}
 
-func (d *damage) note(files []string, now time.Time) {
-	if len(files) > 0 {
-		d.Found = now
-		d.Files = files[:min(len(files), maxNamed)]
-	}
+	e.Size = u.Size
+	e.Sum = hash.Sum(nil)
+	e.Mount = r.survey.mount
+	r.ledger[u.Name()] = e
+	return u, nil
 }
 
 type noticingWriter struct {
@@ -127,53 +124,75 @@ func (w noticingWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// prune reads back a sample, deletes the backups that have expired with the fresh one, and records what it has found or
-// could not delete.
-func (s Schedule) prune(ctx context.Context, repos *repositories, r *record, fresh uploaded, abortErr error) {
-	// The fresh backup may rely on what turns out to be damaged. Then another follows, and only that makes others expire.
-	// If the storage keeps damaging data, the backups still follow their interval.
-	known := len(repos.damaged)
-	isAnswered := remaining(r.Damage.Found, s.Settings.Interval, s.Now()) > 0
-	defer func() {
-		if len(repos.damaged) > known && !isAnswered {
-			r.Good.Options = ""
-		}
-	}()
-	readErr := repos.readBack(ctx)
-	if readErr != nil {
-		repos.close() // its index may be incomplete
+// beginIncrement opens the repository for the volumes of a backup. It opens none if the credentials may not read, so that
+// the backup has the volumes itself.
+func (r *round) beginIncrement(ctx context.Context, o Object, u *uploaded) error {
+	if r.keyErr != nil {
+		return r.keyErr
 	}
-	old := func(all []Object) []Object {
-		return slices.DeleteFunc(expired(all, fresh.Object, s.Settings.Keep), r.Copies.needs)
+	readers := digest(fmt.Sprint(r.Settings.Recipients, r.record.Running.Retirements))
+	if len(r.all) == 0 || r.last().Readers != readers || !r.last().isReadable() {
+		name := r.ownPrefix() + strings.ToLower(rand.Text()[:8])
+		r.all = append(r.all, &knownRepository{Name: name, password: restic.NewPassword(), Readers: readers})
 	}
-	kept, keptErr := repos.readBackKept(ctx, fresh, old)
-	if keptErr == nil {
-		r.Damage.Kept = kept[:min(len(kept), maxNamed)]
+	if _, err := r.seal(ctx); err != nil {
+		return err
 	}
-	if slices.Contains(kept, fresh.Name()) {
-		repos.damaged = append(repos.damaged, fresh.Name())
-	}
-	if len(repos.damaged) > known {
-		return
+	if err := r.commit(ctx); err != nil {
+		return err
 	}
 
-	objectsErr := repos.store.prune(ctx, old)
-	incomplete, dataErr := repos.prune(ctx, old)
-	if dataErr == nil || errors.Is(dataErr, restic.ErrUnknownNeeds) {
-		r.Damage.Backups = nil
-		for _, o := range incomplete[:min(len(incomplete), maxListed)] {
-			r.Damage.Backups = append(r.Damage.Backups, o.Sequence)
-		}
-	} else if errors.Is(dataErr, restic.ErrLocked) {
-		r.Good.Postponed = oneLine(dataErr)
-		dataErr = nil
+	own := r.last()
+	clear(r.opened) // one index is in memory at a time
+	opened := r.open(own)
+	if err := opened.Init(ctx); errors.Is(err, fs.ErrPermission) && r.store.place.Dir == "" {
+		u.forbidden = err
+		return nil
+	} else if err != nil {
+		return err
+	}
+	unlock, err := opened.Lock(ctx, restic.BackingUp)
+	if err == nil {
+		u.unlock = unlock
+		err = r.prepare(ctx, own)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.store.URL(own.Name), err)
 	}
 
-	localErr := s.Local.removeUpTo(fresh.Contents, "")
-	hiddenErr := repos.store.pruneVersions(ctx, old)
-	if ctx.Err() != nil { // a restart or a new leader is no failure, and the next backup prunes again
-		return
+	own.Backups = append(own.Backups, keyOf(o))
+	u.increment = &repository.Increment{
+		Repository: opened, Location: archive.Location{Name: own.Name, Password: own.password},
+		Pending: snapshotOf(o, restic.ID{}), Confirm: func() error { return r.commit(ctx) },
 	}
-	r.Good.Error = oneLine(cmp.Or(objectsErr, dataErr, readErr, keptErr, abortErr, localErr))
-	r.Good.Hidden = oneLine(hiddenErr)
+	for _, e := range r.ledger.in(r.Origin, own.Name) {
+		if !e.Foreign {
+			u.increment.Earlier = append(u.increment.Earlier, snapshotOf(e.backup, e.Tree))
+		}
+	}
+	return nil
+}
+
+// prepare loads the index of the repository that receives a backup, without the blobs that are known to be corrupt.
+func (r *round) prepare(ctx context.Context, own *knownRepository) error {
+	if err := r.storePassword(ctx, own); err != nil {
+		return err
+	}
+	opened := r.open(own)
+	if err := opened.LoadIndex(ctx, own.Condemned); err != nil {
+		return err
+	}
+
+	if r.record.Contest != disputed {
+		if err := r.empty(ctx, own, tmpDir); err != nil {
+			return err
+		}
+		if err := r.repair(ctx, own); err == nil {
+			return nil
+		} else if err := opened.LoadIndex(ctx, own.Condemned); err != nil { // the sweep reports why the repair has failed
+			return err
+		}
+	}
+	opened.Exclude(ctx, r.corruptPacks(own.Name))
+	return nil
 }

@@ -80,6 +80,8 @@ func (b *bucket) respond(w http.ResponseWriter, r *http.Request) {
 			entries("Version", "data", b.objects, b.objects), entries("Version", "data", b.hidden, b.hidden), "</ListVersionsResult>")
 	case query.Has("list-type"):
 		fmt.Fprint(w, "<ListBucketResult>", entries("Contents", "", b.objects, b.objects), "</ListBucketResult>")
+	case b.objects[name] == nil:
+		s3Error(w, http.StatusNotFound, "NoSuchKey")
 	default:
 		http.ServeContent(w, r, name, noon, bytes.NewReader(b.objects[name]))
 	}
@@ -400,7 +402,11 @@ func TestVersionsOfExpiredBackupsAreDeleted(t *testing.T) {
 		_, err := store.put(t.Context(), fresh.Name(), strings.NewReader("content"))
 		must(t, err)
 		keepThree := func(all []Object) []Object { return expired(all, fresh, settings.Keep{Last: 3}) }
-		must(t, store.prune(t.Context(), keepThree))
+		all, err := store.List(t.Context())
+		must(t, err)
+		for _, old := range keepThree(all) {
+			must(t, store.remove(t.Context(), old))
+		}
 		if err := store.pruneVersions(t.Context(), keepThree); (err != nil) != (c.versioned && c.denied) {
 			t.Errorf("%s: got %v, want an error only if versions remain", c.name, err)
 		}

@@ -77,6 +77,17 @@ func (inv inventory) describe(records []archive.Record) []control.BackupVolume {
 	return all[:min(len(all), maxListed)]
 }
 
+// withCopiesIn returns the volumes without the references to copies that are in none of the backups.
+func withCopiesIn(backups []Object, volumes []control.BackupVolume) []control.BackupVolume {
+	volumes = slices.Clone(volumes)
+	for i, v := range volumes {
+		if !slices.ContainsFunc(backups, func(o Object) bool { return o.Sequence == v.LastConsistent }) {
+			volumes[i].LastConsistent = 0
+		}
+	}
+	return volumes
+}
+
 // summarize names the volumes that are missing or changed, or returns "".
 func summarize(records []control.BackupVolume) string {
 	var names []string

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/controlplane/etcd"
-	"github.com/proa-project/proa/internal/sys/diskspace"
 	"github.com/proa-project/proa/internal/userdata/datatest"
 )
 
@@ -23,7 +22,9 @@ type faultyMedium struct {
 // stepOf names the kind of a file, such as "data" or "index".
 func stepOf(op, name string) string {
 	parts := strings.Split(name, "/")
-	if len(parts) == 1 {
+	if len(parts) == 1 && op == "list" {
+		return "list repository"
+	} else if len(parts) == 1 {
 		return op + " backup"
 	}
 	return op + " " + parts[1]
@@ -53,7 +54,7 @@ func (m faultyMedium) putFile(ctx context.Context, name string, data []byte) err
 	return m.process.Do(stepOf("put", name), func() error { return m.medium.putFile(ctx, name, data) })
 }
 
-func (m faultyMedium) listFiles(ctx context.Context, dir string) (sizes map[string]int64, _ error) {
+func (m faultyMedium) listFiles(ctx context.Context, dir string) (sizes listing, _ error) {
 	err := m.process.Do(stepOf("list", dir), func() (err error) {
 		sizes, err = m.medium.listFiles(ctx, dir)
 		return err
@@ -69,8 +70,8 @@ func (m faultyMedium) removeFile(ctx context.Context, name string) error {
 func (d *depot) runAs(p *datatest.Process) Schedule {
 	s := d.schedule
 	s.Open = func() (*Store, error) {
-		store := OpenDirectory(d.dir, diskspace.Reserve{})
-		store.medium = faultyMedium{directory{path: d.dir, fs: datatest.Healthy(p.Context).FS()}, p}
+		store := Directory{Path: d.dir, FS: datatest.Healthy(p.Context).FS()}.Open()
+		store.medium = faultyMedium{store.medium, p}
 		return store, nil
 	}
 	return s

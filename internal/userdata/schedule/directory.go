@@ -1,10 +1,8 @@
 package schedule
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -12,51 +10,143 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/moby/sys/mountinfo"
 
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/diskspace"
-	"github.com/proa-project/proa/internal/sys/fspath"
-	"github.com/proa-project/proa/internal/sys/trust"
 	"github.com/proa-project/proa/internal/userdata/disk"
 )
 
-// directory is a medium on a filesystem. It never creates its own path, which is missing while a share is not mounted.
-type directory struct {
-	path    string
-	reserve diskspace.Reserve
-	fs      disk.FS
+// Directory is storage on a filesystem. It never creates its own path, which may be missing while a share is not mounted.
+type Directory struct {
+	Path    string
+	Reserve diskspace.Reserve // what its writes leave free
+	FS      disk.FS
 }
 
 // OpenDirectory returns the store in a directory. Its writes leave the reserve free.
 func OpenDirectory(dir string, reserve diskspace.Reserve) *Store {
-	return &Store{medium: directory{path: dir, reserve: reserve}, place: settings.Bucket{Dir: dir}, Close: func() {}}
+	return Directory{Path: dir, Reserve: reserve}.Open()
+}
+
+// Open returns a store for one operation, such as a backup.
+func (d Directory) Open() *Store {
+	return &Store{medium: &directory{Directory: d, stalled: func() {}}, place: settings.Bucket{Dir: d.Path}, Close: func() {}}
+}
+
+type directory struct {
+	Directory
+	stalled func()
+
+	first atomic.Pointer[fs.FileInfo] // of the directory that the first operation has found
+
+	writing sync.Mutex // it is held from the check of the free space until the write
+	margin  int64      // the largest diskspace.Limit.Margin so far
 }
 
 // unfinishedSuffix marks a backup that is being written. The files of a repository are written in its tmpDir.
 const unfinishedSuffix, tmpDir = ".unfinished", "tmp"
 
-func (d directory) in(ctx context.Context, do func(*beneath.Root) error) error {
-	root, err := beneath.OpenRoot(d.path)
-	if errors.Is(err, fs.ErrNotExist) { // it must not look like a missing file
-		return fmt.Errorf("the directory %s does not exist: mount its filesystem, or create it", d.path)
-	} else if err != nil {
+// patience is how long an operation may take before the directory counts as stalled.
+const patience = time.Minute
+
+func (d *directory) onStall(report func()) { d.stalled = report }
+
+func (d *directory) in(ctx context.Context, do func(*beneath.Root) error) error {
+	defer time.AfterFunc(patience, d.stalled).Stop()
+	return d.inPatiently(ctx, do)
+}
+
+func (d *directory) inPatiently(ctx context.Context, do func(*beneath.Root) error) error {
+	return d.FS.Do("open", d.Path, func() error {
+		root, err := beneath.OpenRoot(d.Path)
+		if errors.Is(err, fs.ErrNotExist) { // it must not look like a missing file
+			return fmt.Errorf("the directory %s does not exist: mount its filesystem, or create it", d.Path)
+		} else if err != nil {
+			return err
+		}
+		defer root.Close()
+
+		if err = d.checkSame(root); err == nil {
+			err = ctx.Err()
+		}
+		if err == nil {
+			err = do(root)
+		}
+		if errors.Is(err, syscall.EDQUOT) {
+			err = fileError{err, syscall.ENOSPC}
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", d.Path, err)
+		}
+		return nil
+	})
+}
+
+// checkSame keeps an operation from continuing below the mount point of a share that has been unmounted.
+func (d *directory) checkSame(root *beneath.Root) error {
+	info, err := root.Stat(".")
+	if err != nil {
 		return err
 	}
-	defer root.Close()
-	if err = ctx.Err(); err == nil {
-		err = do(root)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", d.path, err)
+	if d.first.CompareAndSwap(nil, &info); !os.SameFile(*d.first.Load(), info) {
+		return errors.New("the directory has been unmounted or replaced")
 	}
 	return nil
 }
 
-func (d directory) write(ctx context.Context, name, temporary string, content io.Reader) (size int64, err error) {
-	err = d.in(ctx, func(root *beneath.Root) error {
+func (d *directory) mountPoint(ctx context.Context) (point string, err error) {
+	err = d.in(ctx, func(*beneath.Root) error {
+		resolved, err := filepath.EvalSymlinks(d.Path)
+		if err != nil {
+			return err
+		}
+		mounts, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
+			return !strings.HasPrefix(resolved+"/", strings.TrimSuffix(m.Mountpoint, "/")+"/"), false
+		})
+		point = "/"
+		for _, m := range mounts {
+			point = max(point, m.Mountpoint) // each is a prefix of the longer ones
+		}
+		return err
+	})
+	return point, err
+}
+
+// guardedFile leaves the margin of the store's first write free. That of each file would shrink with the free space.
+type guardedFile struct {
+	directory *directory
+	file      *os.File
+	limit     diskspace.Limit
+	stall     *time.Timer // it does not run while the content is awaited
+}
+
+func (g *guardedFile) Write(p []byte) (int, error) {
+	g.stall.Reset(patience)
+	defer g.stall.Stop()
+	d := g.directory
+	d.writing.Lock()
+	defer d.writing.Unlock()
+
+	d.margin = max(d.margin, g.limit.Margin)
+	g.limit.Margin = d.margin
+	if err := g.limit.Check(int64(len(p))); err != nil {
+		return 0, err
+	}
+	return g.file.Write(p)
+}
+
+func (d *directory) write(ctx context.Context, name, temporary string, content io.Reader) (size int64, err error) {
+	stall := time.AfterFunc(patience, d.stalled)
+	defer stall.Stop()
+	err = d.inPatiently(ctx, func(root *beneath.Root) error {
 		if err := d.makeDir(root, path.Dir(name)); err != nil {
 			return err
 		}
@@ -67,8 +157,13 @@ func (d directory) write(ctx context.Context, name, temporary string, content io
 		if err != nil {
 			return err
 		}
-		if size, err = io.Copy(d.reserve.Guard(f, f), content); err == nil {
-			err = d.fs.Do("sync", temporary, f.Sync)
+
+		guarded := &guardedFile{directory: d, file: f, limit: d.Reserve.On(f), stall: stall}
+		stall.Stop()
+		size, err = io.Copy(guarded, content)
+		stall.Reset(patience)
+		if err == nil {
+			err = d.FS.Do("sync", temporary, f.Sync)
 		}
 		closeErr := f.Close()
 		if err = cmp.Or(err, closeErr, ctx.Err()); err == nil {
@@ -78,13 +173,13 @@ func (d directory) write(ctx context.Context, name, temporary string, content io
 			_ = root.Remove(temporary) // the next backup tries again
 			return err
 		}
-		return d.fs.SyncDir(filepath.Join(d.path, path.Dir(name)))
+		return d.FS.SyncDir(filepath.Join(d.Path, path.Dir(name)))
 	})
 	return size, err
 }
 
 // makeDir creates a directory and its parents durably.
-func (d directory) makeDir(root *beneath.Root, dir string) error {
+func (d *directory) makeDir(root *beneath.Root, dir string) error {
 	if _, err := root.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == "." {
 		return err
 	}
@@ -94,135 +189,5 @@ func (d directory) makeDir(root *beneath.Root, dir string) error {
 	if err := root.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return d.fs.SyncDir(filepath.Join(d.path, path.Dir(dir)))
-}
-
-func (d directory) put(ctx context.Context, name string, content io.Reader) (int64, error) {
-	return d.write(ctx, name, name+unfinishedSuffix, content)
-}
-
-func (d directory) get(_ context.Context, name string) (io.ReadCloser, error) {
-	return trust.Open(filepath.Join(d.path, name))
-}
-
-func (d directory) List(ctx context.Context) (all []Object, err error) {
-	err = d.in(ctx, func(root *beneath.Root) error {
-		names, err := root.Names()
-		for _, name := range names {
-			o, ok := parseName(name)
-			if !ok {
-				continue
-			}
-			if info, statErr := root.Stat(name); statErr == nil {
-				o.Size = info.Size()
-				all = append(all, o)
-			} else if !errors.Is(statErr, fs.ErrNotExist) {
-				err = cmp.Or(err, statErr)
-			}
-		}
-		return err
-	})
-	slices.SortFunc(all, lastFirst)
-	return all, err
-}
-
-func (d directory) remove(ctx context.Context, o Object) error { return d.removeFile(ctx, o.Name()) }
-
-func (d directory) abortUnfinished(ctx context.Context, next Object) error {
-	return d.in(ctx, func(root *beneath.Root) error {
-		names, err := root.Names()
-		for _, name := range names {
-			final, isUnfinished := strings.CutSuffix(name, unfinishedSuffix)
-			if o, ok := parseName(final); ok && isUnfinished && o.isAbandonedBy(next) {
-				err = errors.Join(err, root.Remove(name))
-			}
-		}
-		return err
-	})
-}
-
-func (directory) pruneVersions(context.Context, policy) error { return nil }
-
-func (d directory) putFile(ctx context.Context, name string, data []byte) error {
-	repository, _, _ := strings.Cut(name, "/")
-	_, err := d.write(ctx, name, path.Join(repository, tmpDir, rand.Text()), bytes.NewReader(data))
-	return err
-}
-
-func (d directory) getFile(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
-	err = d.in(ctx, func(root *beneath.Root) error {
-		f, err := root.Open(name)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		size, err := f.Seek(0, io.SeekEnd)
-		if err != nil {
-			return err
-		}
-		data = make([]byte, max(0, min(cmp.Or(length, size), size-offset, maxFile)))
-		_, err = f.ReadAt(data, offset)
-		return err
-	})
-	return data, err
-}
-
-func (d directory) listFiles(ctx context.Context, dir string) (map[string]int64, error) {
-	sizes := map[string]int64{}
-	return sizes, d.in(ctx, func(root *beneath.Root) error { return addSizes(root, dir, sizes) })
-}
-
-func (d directory) names(ctx context.Context, dir, prefix string) (names []string, err error) {
-	err = d.in(ctx, func(root *beneath.Root) error {
-		if info, err := root.Lstat(dir); err != nil || !info.IsDir() {
-			return fspath.IgnoreNotExist(err)
-		}
-		sub, err := root.Sub(dir)
-		if err != nil {
-			return err
-		}
-		defer sub.Close()
-		names, err = sub.Names()
-		return err
-	})
-	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) }), err
-}
-
-func addSizes(parent *beneath.Root, name string, sizes map[string]int64) error {
-	info, err := parent.Lstat(name)
-	if err != nil || !info.IsDir() {
-		if err == nil && info.Mode().IsRegular() {
-			sizes[name] = info.Size()
-		}
-		return fspath.IgnoreNotExist(err)
-	}
-
-	dir, err := parent.Sub(name)
-	if err != nil {
-		return fspath.IgnoreNotExist(err)
-	}
-	defer dir.Close()
-	names, err := dir.Names()
-	for i := 0; i < len(names) && err == nil; i++ {
-		err = addSizes(dir, names[i], sizes)
-	}
-	return err
-}
-
-func (d directory) removeFile(ctx context.Context, name string) error {
-	return d.in(ctx, func(root *beneath.Root) error { return fspath.IgnoreNotExist(root.Remove(name)) })
-}
-
-func (d directory) removeEmpty(dir string) {
-	for _, pattern := range []string{"/*/*", "/*", ""} {
-		names, _ := fs.Glob(os.DirFS(d.path), dir+pattern) // the pattern is valid
-		for _, name := range names {
-			_ = d.in(context.Background(), func(root *beneath.Root) error {
-				if info, err := root.Lstat(name); err != nil || !info.IsDir() {
-					return err
-				}
-				return root.Remove(name) // it fails unless the directory is empty
-			})
-		}
-	}
+	return d.FS.SyncDir(filepath.Join(d.Path, path.Dir(dir)))
 }

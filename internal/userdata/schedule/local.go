@@ -38,6 +38,7 @@ func (l Local) removeUpTo(contents Contents, except string) (err error) {
 
 // attemptLocally is attempt for a schedule without recipients.
 func (s Schedule) attemptLocally(ctx context.Context, r *record) error {
+	r.Storage.Unknown = "" // it is no longer checked
 	if err := os.MkdirAll(s.Local.Dir, 0o700); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ const (
 // allContents is ordered from the least to the most.
 var allContents = []Contents{StateOnly, SomeVolumes, AllVolumes}
 
-// Object is a backup in a bucket. All fields but Size are part of its name.
+// Object is a backup in a bucket. The fields before Size are part of its name.
 type Object struct {
 	Origin
 	// Sequence exceeds that of all backups that the cluster had there when this one began. It orders them without a clock.
@@ -52,6 +52,8 @@ type Object struct {
 	Contents  Contents
 	Encrypted bool
 	Size      int64 // bytes
+
+	modified int64 // see modificationOf
 }
 
 const (
@@ -95,12 +97,12 @@ func parseName(name string) (o Object, ok bool) {
 	return o, err == nil && clusterErr == nil && known && o.Name() == name
 }
 
-// CreatedOf returns the time in the name of a backup, or the zero time if proa has not chosen that name.
-func CreatedOf(name string) time.Time {
+// SequenceOf returns the sequence number in the name of a backup, or 0 if proa has not chosen that name.
+func SequenceOf(name string) int64 {
 	if o, ok := parseName(name); ok {
-		return o.Created
+		return o.Sequence
 	}
-	return time.Time{}
+	return 0
 }
 
 // IsFile reports whether a path in a bucket names one backup, rather than a directory of them.
@@ -162,6 +164,9 @@ func Latest(all []Object, takeovers []Takeover, clusterID string) (Object, error
 	last := now.last
 	if len(now.rivals) > 0 {
 		return Object{}, ProvisionalError{Confirmed: last, Provisional: now.rivals[0]}
+	}
+	if from, isInDoubt := doubtOf(all, takeovers, last.Origin); isInDoubt && last.Sequence >= from {
+		return Object{}, fmt.Errorf("its backups from number %06d on are provisional, because a clone of a server may have written them", from)
 	}
 
 	hasMore := func(o Object) bool {

@@ -116,10 +116,10 @@ func TestCalendarKeepsTheLastBackupOfEachPeriod(t *testing.T) {
 	}
 }
 
-// takeovers parses words such as "3r" as objects does.
+// takeovers parses words such as "3r" as objects does, but with e for a dispute.
 func takeovers(text string) (all []Takeover) {
 	for _, o := range objects(text) {
-		all = append(all, Takeover{o.Origin, o.Sequence})
+		all = append(all, Takeover{Origin: o.Origin, Sequence: o.Sequence, Disputed: o.Encrypted})
 	}
 	return all
 }
@@ -148,6 +148,26 @@ func TestOnlyATakeoverEndsProvisionalBackups(t *testing.T) {
 		}
 		if got, err := Latest(objects(c.bucket), takeovers(c.takeovers), ""); got != confirmed || !errors.Is(err, want) {
 			t.Errorf("%+v: got %v and %#v", c, got, err)
+		}
+	}
+}
+
+func TestARestoreAsksAboutTheBackupsOfTwoWriters(t *testing.T) {
+	for _, c := range []struct {
+		bucket, takeovers string
+		asks              bool
+	}{
+		{"1 2", "3e", false}, // the clone has written nothing yet
+		{"1 2 3", "3e", true},
+		{"1 2 3", "3e 4", true}, // either may have written the last one
+		{"1 2 3 4", "3e 4", false},
+		{"1 2 3 4 5", "3e 4 5e", true},
+		{"1 2 3 4", "3e 4 4e", true},
+		{"1 2 3 4r", "3e 4r", false},
+		{"1 2 3", "3ex", false},
+	} {
+		if _, err := Latest(objects(c.bucket), takeovers(c.takeovers), ""); (err != nil) != c.asks {
+			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }

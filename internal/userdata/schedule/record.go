@@ -1,8 +1,9 @@
 package schedule
 
 import (
+	"errors"
 	"fmt"
-	"strings"
+	"syscall"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/state/control"
@@ -13,16 +14,13 @@ import (
 // After a failure, the delay doubles from firstRetry to maxRetry.
 const firstRetry, maxRetry = 15 * time.Second, 30 * time.Minute
 
-// firstAttemptWithin allows for a server's start and an election.
-const firstAttemptWithin = 5 * time.Minute
-
 // record is the progress of the schedule, which all servers share.
 type record struct {
 	// To and Origin identify the schedule. A restored or copied cluster finds the record of another one.
 	To     string `json:"to"`
 	Origin Origin `json:"origin"`
 
-	Good     attempt `json:"good,omitzero"`    // the last success
+	Good     attempt `json:"good,omitzero"`    // the last backup that the storage has intact
 	Running  attempt `json:"running,omitzero"` // it is left behind if the uploader dies
 	Failed   attempt `json:"failed,omitzero"`  // the last failure, until a backup has all that the settings ask for
 	Failures int     `json:"failures,omitempty"`
@@ -31,11 +29,44 @@ type record struct {
 	Checks  int       `json:"checks,omitempty"`
 	Checked time.Time `json:"checked,omitzero"`
 
-	Damage  damage  `json:"damage,omitzero"`
-	Contest contest `json:"contest,omitempty"`
+	Storage findings `json:"storage,omitzero"`
+	Damage  damage   `json:"damage,omitzero"`
+	Contest contest  `json:"contest,omitempty"`
 
 	Lacking []control.BackupVolume `json:"claims,omitempty"` // those of Good that are not consistent
 	Copies  inventory              `json:"-"`                // see Schedule.copiesKey
+}
+
+// findings are what one round tells the next about the storage. An earlier release drops them.
+type findings struct {
+	// Surveyed is set once the ledger has had the storage's backups. Sequence is the last of those, or of later uploads.
+	Surveyed bool  `json:"surveyed,omitempty"`
+	Sequence int64 `json:"sequence,omitempty"`
+	// Unknown is why the last round could not tell which backups are intact.
+	Unknown string `json:"unknown,omitempty"`
+	Files   int    `json:"files,omitempty"`
+
+	// Newest is the last modification that has been verified, on the storage's clock. 0 accepts all files as they are.
+	Newest   int64    `json:"newest,omitempty"`
+	Position float64  `json:"position,omitempty"` // of the next sample
+	Corrupt  []string `json:"corrupt,omitempty"`  // objects and packs
+	// Incomplete are the repositories that have lost data, as their Weights show; see weighUnreadable.
+	Incomplete []string         `json:"incomplete,omitempty"`
+	Weights    map[string]int64 `json:"weights,omitempty"`
+	// Losses counts how often the last backup has been lost in short succession.
+	Losses int `json:"losses,omitempty"`
+
+	// SweepDue is set until a sweep has succeeded. Sweeps counts those that have not, and Swept is the last of them.
+	SweepDue bool      `json:"sweepDue,omitempty"`
+	Sweeps   int       `json:"sweeps,omitempty"`
+	Swept    time.Time `json:"swept,omitzero"`
+	// MakeRoom makes the sweep delete before it writes, and also what failed attempts have left for the next one to reuse.
+	MakeRoom bool `json:"makeRoom,omitempty"`
+}
+
+// checkInterval returns the time between rounds. It grows with the listing, for which providers charge by the thousand files.
+func (f findings) checkInterval() time.Duration {
+	return time.Duration(min(1+f.Files/2000, 5)) * time.Minute
 }
 
 // damage is what is known to be wrong with the stored data.
@@ -50,6 +81,13 @@ type damage struct {
 
 // damageAlarm is how long damage raises an alarm after it has been repaired, because the storage may be failing.
 const damageAlarm = 24 * time.Hour
+
+func (d *damage) note(files []string, now time.Time) {
+	if len(files) > 0 {
+		d.Found = now
+		d.Files = files[:min(len(files), maxNamed)]
+	}
+}
 
 type attempt struct {
 	Node    string    `json:"node"`
@@ -91,6 +129,8 @@ func (r record) delay(b settings.Backup, now time.Time) time.Duration {
 		return 0
 	case r.Failures > 0:
 		return remaining(r.Failed.Time, min(b.Interval, backoff(r.Failures)), now)
+	case r.Storage.Losses > 1 && r.Good.Options == "": // a storage that keeps losing backups must not cause one after another
+		return remaining(r.Damage.Found, min(b.Interval, backoff(r.Storage.Losses-1)), now)
 	case r.Checks > 0: // a node that was only restarting must not wait a whole interval
 		return min(r.due(b, now), remaining(r.Checked, backoff(r.Checks), now))
 	}
@@ -103,6 +143,17 @@ func (r record) due(b settings.Backup, now time.Time) time.Duration {
 		return 0
 	}
 	return remaining(r.Good.Time, b.Interval, now)
+}
+
+// sweepDelay returns how long to wait before the next sweep.
+func (r record) sweepDelay(now time.Time) time.Duration {
+	switch found := r.Storage; {
+	case !found.SweepDue:
+		return maxRetry
+	case found.Sweeps > 0:
+		return remaining(found.Swept, backoff(found.Sweeps), now)
+	}
+	return 0
 }
 
 func backoff(attempts int) time.Duration { return min(maxRetry, firstRetry<<min(attempts-1, 10)) }
@@ -132,7 +183,9 @@ func (r record) succeed(b settings.Backup, o Object, records []archive.Record) r
 	good := r.Running
 	good.Name, good.Size = o.Name(), o.Size
 	good.Error, good.Hidden = r.Good.Error, r.Good.Hidden // until the next deletion
-	next := record{To: r.To, Origin: r.Origin, Good: good, Copies: r.Copies, Damage: r.Damage, Contest: r.Contest}
+	next := record{To: r.To, Origin: r.Origin, Good: good, Copies: r.Copies, Storage: r.Storage, Damage: r.Damage, Contest: r.Contest}
+	next.Storage.SweepDue = true
+	next.Storage.Sweeps = 0
 
 	switch {
 	case o.Contents != StateOnly:
@@ -155,81 +208,37 @@ func (r record) postpone(cheap bool, now time.Time) record {
 	return r
 }
 
+// maxResumptions is how many attempts may add to the leftovers of the failed ones. They take about a day.
+const maxResumptions = 50
+
 // fail ends the running attempt.
-func (r record) fail(reason string, now time.Time) record {
-	r.Failed, r.Running, r.Failures = r.Running, attempt{}, r.Failures+1
-	r.Failed.Time, r.Failed.Error = now, reason
+func (r record) fail(reason string, isFull bool, now time.Time) record {
+	r.Failed = r.Running
+	r.Failed.Time = now
+	r.Failed.Error = reason
+	r.Running = attempt{}
+	r.Failures++
+
+	if isFull || r.Failures%maxResumptions == 0 {
+		r.Storage.MakeRoom = true
+		r.Storage.SweepDue = true
+		r.Storage.Sweeps = 0
+	}
 	return r
 }
 
-// status describes the record, without its problems.
-func (r record) status(b settings.Backup) *control.Backup {
-	st := &control.Backup{To: b.To.String(), Uploader: r.Running.Node, Lacking: r.Lacking}
-	if o, ok := parseName(r.Good.Name); ok {
-		st.Last, st.Time, st.Size = st.To+"/"+r.Good.Name, r.Good.Time, r.Good.Size
-		st.Partial = o.Contents == SomeVolumes || summarize(r.Lacking) != ""
-		st.Volumes, st.Encrypted = o.Contents == AllVolumes && !st.Partial, o.Encrypted
-		st.Uploaded = r.Good.Uploaded
+// swept ends a sweep, given why it has failed, has been postponed, or has left versions behind.
+func (r record) swept(failure, lock, versions error, now time.Time) record {
+	r.Good.Error = oneLine(failure)
+	r.Good.Postponed = oneLine(lock)
+	r.Good.Hidden = oneLine(versions)
+	r.Storage.Swept = now
+	r.Storage.Sweeps++
+	if failure == nil && lock == nil {
+		r.Storage.SweepDue = false
+		r.Storage.MakeRoom = false
+	} else if errors.Is(failure, syscall.ENOSPC) {
+		r.Storage.MakeRoom = true
 	}
-	if r.Good.Repository != "" {
-		st.Repository = st.To + "/" + r.Good.Repository
-	}
-	if r.Good.Whole != "" {
-		st.Notes = append(st.Notes, "each backup is a full copy until the credentials have s3:GetObject: "+r.Good.Whole)
-	}
-	if r.Good.Postponed != "" {
-		st.Notes = append(st.Notes, "the data of expired backups is deleted later: "+r.Good.Postponed)
-	}
-	if r.Good.LeftOut != "" {
-		st.Notes = append(st.Notes, "left out on "+r.Good.Node+": "+r.Good.LeftOut)
-	}
-	if r.Good.File != "" {
-		st.Local = true
-		st.Last = r.Good.Node + ":" + r.Good.File
-	}
-	if r.Good.Hidden != "" { // the bucket may be meant to keep them
-		st.Notes = append(st.Notes, "expired backups are only hidden, unless a lifecycle rule deletes old versions: "+r.Good.Hidden)
-	}
-	return st
-}
-
-// health returns the problems of the record, on a server that has been running since started.
-func (r record) health(b settings.Backup, started, now time.Time) control.BackupHealth {
-	h := control.BackupHealth{Schedule: control.OffsiteSchedule, LastSuccess: r.Good.Time}
-	h.Size = r.Good.Size
-	h.Uploaded = r.Good.Uploaded
-	h.Duration = r.Good.Duration
-	if len(b.Recipients) == 0 {
-		h.Alarmf(control.BackupNotUploaded, "backups stay on the server, because they would not be encrypted: make a key with "+
-			"`age-keygen -o key.txt`, and run `proa up --backup-recipients PUBLIC-KEY`, or pass %s for clear text", settings.NoEncryption)
-	}
-	if r.Failures > 0 {
-		h.Alarmf(control.BackupFailed, "failed on %s at %s: %s", r.Failed.Node, r.Failed.Time.Local().Format(time.DateTime), r.Failed.Error)
-	}
-
-	attempted := r.Good.Name != "" || r.Running.Node != "" || r.Failures > 0
-	if !attempted && now.Sub(started) > firstAttemptWithin {
-		h.Alarmf(control.BackupOverdue, "none has been attempted: check that all servers run this release, and have --backup-to")
-	} else {
-		h.CheckOverdue(b.Interval, started, now)
-	}
-
-	if names := summarize(r.Lacking); names != "" {
-		h.Alarmf(control.BackupIncomplete, "the last backup lacks a good copy of %s", names)
-	}
-	if d := r.Damage; len(d.Backups) > 0 {
-		h.Alarmf(control.BackupDamaged, "the storage has lost data of the volumes in the backups %06d", d.Backups)
-	} else if len(d.Kept) > 0 {
-		h.Alarmf(control.BackupDamaged, "the storage has damaged %s: put back an intact copy, or delete it", strings.Join(d.Kept, ", "))
-	} else if remaining(d.Found, damageAlarm, now) > 0 {
-		h.Alarmf(control.BackupDamaged, "damage was found in %s at %s; the data is uploaded again, but check the storage",
-			strings.Join(d.Files, ", "), d.Found.Local().Format(time.DateTime))
-	}
-	if r.Contest != "" {
-		h.Alarmf(control.BackupProvisional, "%s", r.Contest.alarm(b.To.String()))
-	}
-	if r.Good.Error != "" {
-		h.Alarmf(control.BackupNotPruned, "old data is not deleted: %s", r.Good.Error)
-	}
-	return h
+	return r
 }

@@ -16,7 +16,7 @@ func recordAt(failures int) record {
 	r := record{Good: attempt{Node: "a", Time: noon, Options: optionsOf(daily), Name: objects("1v")[0].Name()}}
 	for range failures {
 		r.Running = attempt{Node: "b", Options: optionsOf(daily)}
-		r = r.fail("access denied", noon.Add(time.Hour))
+		r = r.fail("access denied", false, noon.Add(time.Hour))
 	}
 	return r
 }

@@ -2,18 +2,14 @@ package schedule
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/proa-project/proa/internal/userdata/archive"
-	"github.com/proa-project/proa/internal/userdata/repository"
 	"github.com/proa-project/proa/internal/userdata/repository/restic"
 )
 
@@ -27,8 +23,9 @@ type knownRepository struct {
 	// Readers is a digest of who may know the password. If that changes, the schedule begins a new repository.
 	Readers   string      `json:"readers"`
 	Condemned []restic.ID `json:"condemned,omitempty"` // see restic.Guard
-	Sampled   restic.ID   `json:"sampled,omitzero"`    // the pack that was read back last
-	// Backups are those that rely on it. Their snapshots say that too, but may get lost.
+	// Examined is the fingerprint with which the ledger's entries were last verified.
+	Examined string `json:"examined,omitempty"`
+	// Backups are those that rely on it. It is all that a leader of an earlier release records of that.
 	Backups []backupKey `json:"backups,omitempty"`
 }
 
@@ -37,20 +34,13 @@ type backupKey [2]int64
 
 func keyOf(o Object) backupKey { return backupKey{o.Sequence, o.Created.Unix()} }
 
-// repositories are those of a schedule, during one attempt. They are stored in etcd, which lets only the latest attempt
-// change them.
+// repositories are those of a schedule. Their key in etcd is rewritten with each change of the schedule's other keys, so
+// its revision tells a round whether it is still the latest.
 type repositories struct {
 	Schedule
-	store    *Store
 	all      []*knownRepository // the last receives the backups
 	revision int64
 	keyErr   error // why this server can read no password
-
-	// These are set while the last repository is open.
-	current   *restic.Repository
-	unlock    func()
-	damaged   []string // the packs that were found to be
-	forbidden error    // why the credentials cannot use a repository
 }
 
 var errReplaced = errors.New("another server has taken over the backups")
@@ -66,19 +56,10 @@ func (s Schedule) ownPrefix() string {
 // repositoriesKeys begins the keys of the repositories of all schedules that the cluster has had.
 const repositoriesKeys = recordKey + "/repositories/"
 
-func (s Schedule) repositoriesKey() string {
-	return repositoriesKeys + digest(fmt.Sprintln(s.Settings.To.String(), s.Origin))
-}
+func (s Schedule) repositoriesKey() string { return repositoriesKeys + s.identity() }
 
-// takeRepositories makes all earlier attempts fail at their next change.
-func (s Schedule) takeRepositories(ctx context.Context, store *Store) (*repositories, error) {
-	r, err := s.loadRepositories(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r.store = store
-	return r, r.commit(ctx)
-}
+// identity tells this schedule from the others that the cluster has had.
+func (s Schedule) identity() string { return digest(fmt.Sprintln(s.Settings.To.String(), s.Origin)) }
 
 func (s Schedule) loadRepositories(ctx context.Context) (*repositories, error) {
 	response, err := s.Etcd.Get(ctx, s.repositoriesKey())
@@ -96,14 +77,11 @@ func (s Schedule) loadRepositories(ctx context.Context) (*repositories, error) {
 	return r, nil
 }
 
-func (r *repositories) commit(ctx context.Context) error {
-	data, err := json.Marshal(r.all)
-	if err != nil {
-		return err
-	}
+// commit stores the repositories together with other changes, unless another round has done so.
+func (r *repositories) commit(ctx context.Context, changes ...clientv3.Op) error {
 	key := r.repositoriesKey()
-	response, err := r.Etcd.Txn(ctx).
-		If(clientv3.Compare(clientv3.ModRevision(key), "=", r.revision)).Then(clientv3.OpPut(key, string(data))).Commit()
+	isLatest := clientv3.Compare(clientv3.ModRevision(key), "=", r.revision)
+	response, err := r.Etcd.Txn(ctx).If(isLatest).Then(append(changes, clientv3.OpPut(key, encode(r.all)))...).Commit()
 	switch {
 	case err != nil:
 		return err
@@ -114,107 +92,66 @@ func (r *repositories) commit(ctx context.Context) error {
 	return nil
 }
 
-func (r *repositories) guard(ctx context.Context, of *knownRepository) restic.Guard {
+func (r *repositories) last() *knownRepository { return r.all[len(r.all)-1] }
+
+// known returns the named repository, or nil.
+func (r *repositories) known(name string) *knownRepository {
+	if i := slices.IndexFunc(r.all, func(each *knownRepository) bool { return each.Name == name }); i >= 0 {
+		return r.all[i]
+	}
+	return nil
+}
+
+// loadAllRepositories returns those of all schedules that the cluster has had.
+func (s Schedule) loadAllRepositories(ctx context.Context) (all []*knownRepository, _ error) {
+	response, err := s.Etcd.Get(ctx, repositoriesKeys, clientv3.WithPrefix())
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range response.Kvs {
+		var some []*knownRepository
+		if json.Unmarshal(kv.Value, &some) == nil && s.unseal(some) == nil {
+			all = append(all, some...)
+		}
+	}
+	return all, nil
+}
+
+// open returns the round's handle of a repository, whose index may not be loaded yet.
+func (r *round) open(of *knownRepository) *restic.Repository {
+	if r.opened[of.Name] == nil {
+		r.opened[of.Name] = restic.Open(r.store.Repository(of.Name), of.password)
+	}
+	return r.opened[of.Name]
+}
+
+func (r *round) guard(ctx context.Context, of *knownRepository) restic.Guard {
 	return func(condemned []restic.ID) error {
 		of.Condemned = slices.Clone(condemned)
 		return r.commit(ctx)
 	}
 }
 
-func (r *repositories) last() *knownRepository { return r.all[len(r.all)-1] }
-
-func (r *repositories) close() {
-	if r.unlock != nil {
-		r.unlock()
-	}
-	r.current = nil
-	r.unlock = nil
-}
-
-// increment opens the repository for the volumes of a backup. It returns nil if the credentials may not read, so that
-// the backup has the volumes itself.
-func (r *repositories) increment(ctx context.Context, o Object, a attempt) (*repository.Increment, error) {
-	r.close()
-	if r.keyErr != nil {
-		return nil, r.keyErr
-	}
-	readers := digest(fmt.Sprint(r.Settings.Recipients, a.Retirements))
-	if len(r.all) == 0 || r.last().Readers != readers || !r.last().isReadable() {
-		name := r.ownPrefix() + strings.ToLower(rand.Text()[:8])
-		r.all = append(r.all, &knownRepository{Name: name, password: restic.NewPassword(), Readers: readers})
-	}
-	if _, err := r.seal(ctx); err != nil {
-		return nil, err
-	}
-	if err := r.commit(ctx); err != nil {
-		return nil, err
-	}
-
-	own := r.last()
-	opened := restic.Open(r.store.Repository(own.Name), own.password)
-	if err := opened.Init(ctx); errors.Is(err, fs.ErrPermission) && r.store.place.Dir == "" {
-		r.forbidden = err
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	earlier, err := r.open(ctx, opened)
+// repair replaces the corrupt packs of a repository by their intact blobs.
+func (r *round) repair(ctx context.Context, of *knownRepository) error {
+	damaged, err := r.open(of).Repair(ctx, r.corruptPacks(of.Name), r.guard(ctx, of))
+	r.record.Damage.note(damaged, r.Now())
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", r.store.URL(own.Name), err)
+		return err
 	}
-	own.Backups = append(own.Backups, keyOf(o))
-
-	return &repository.Increment{
-		Repository: opened, Location: archive.Location{Name: own.Name, Password: own.password}, Earlier: earlier,
-		Pending: restic.Snapshot{Time: o.Created, Paths: []string{"/"}, Hostname: "proa", Tags: []string{o.Name()}},
-		Confirm: func() error { return r.commit(ctx) },
-	}, nil
+	isRepaired := func(name string) bool { return strings.HasPrefix(name, of.Name+"/") && r.survey.has(name) }
+	r.record.Storage.Corrupt = slices.DeleteFunc(r.record.Storage.Corrupt, isRepaired)
+	return nil
 }
 
-// open prepares the last repository for a backup, and returns the snapshots of the earlier ones.
-func (r *repositories) open(ctx context.Context, opened *restic.Repository) (earlier []restic.Snapshot, err error) {
-	own := r.last()
-	if r.unlock, err = opened.Lock(ctx, restic.BackingUp); err != nil {
-		return nil, err
-	}
-	if err := r.storePassword(ctx, own); err != nil {
-		return nil, err
-	}
-	if err := r.empty(ctx, own, tmpDir); err != nil {
-		return nil, err
-	}
-	earlier, err = opened.Snapshots(ctx)
-	if err != nil && !errors.Is(err, restic.ErrDamaged) { // the prune reports that
-		return nil, err
-	}
-	earlier = slices.DeleteFunc(earlier, func(s restic.Snapshot) bool { _, isOwn := backupOf(s); return !isOwn })
-	slices.SortStableFunc(earlier, func(a, b restic.Snapshot) int {
-		first, _ := backupOf(a)
-		second, _ := backupOf(b)
-		return lastFirst(first, second)
-	})
-
-	if err := opened.LoadIndex(ctx, own.Condemned); err != nil {
-		return nil, err
-	}
-	r.current = opened
-	return earlier, r.repair(ctx, opened, own, nil)
-}
-
-// backupOf returns the backup whose volumes a snapshot has. Users may have added snapshots of their own.
-func backupOf(s restic.Snapshot) (Object, bool) {
-	for _, tag := range s.Tags {
-		if o, ok := parseName(tag); ok {
-			return o, true
-		}
-	}
-	return Object{}, false
+func snapshotOf(o Object, tree restic.ID) restic.Snapshot {
+	return restic.Snapshot{Time: o.Created, Tree: tree, Paths: []string{"/"}, Hostname: "proa", Tags: []string{o.Name()}}
 }
 
 // passwordName is the file from which users get the password for restic. A restore by proa finds it in the backup.
 const passwordName = "password"
 
-func (r *repositories) storePassword(ctx context.Context, own *knownRepository) error {
+func (r *round) storePassword(ctx context.Context, own *knownRepository) error {
 	recipients, err := ParseRecipients(r.Settings.Recipients)
 	if err != nil {
 		return err
@@ -223,7 +160,7 @@ func (r *repositories) storePassword(ctx context.Context, own *knownRepository) 
 	if len(recipients) > 0 {
 		name += ageSuffix
 	}
-	if _, err := files.Get(ctx, name, 0, 0); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+	if _, err := files.Get(ctx, name, 0, 0); !isAbsent(err) {
 		return err
 	}
 
@@ -235,7 +172,7 @@ func (r *repositories) storePassword(ctx context.Context, own *knownRepository) 
 }
 
 // empty deletes the files in a directory of a repository.
-func (r *repositories) empty(ctx context.Context, of *knownRepository, dir string) error {
+func (r *round) empty(ctx context.Context, of *knownRepository, dir string) error {
 	files := r.store.Repository(of.Name)
 	names, err := files.List(ctx, dir)
 	for name := range names {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -19,6 +20,7 @@ import (
 
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/namespace"
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
@@ -213,9 +215,30 @@ func (d *depot) latest() int64 {
 	return o.Sequence
 }
 
+// check takes a round in which no backup is due by the interval.
+func (d *depot) check() {
+	s := d.schedule
+	s.Settings.Interval = math.MaxInt64 / 4
+	_, err := s.step(d.Context())
+	must(d.T, err)
+}
+
+// clone returns the schedule of a server that has a copy of the disk.
+func (d *depot) clone() Schedule {
+	all, err := d.schedule.Etcd.Get(d.Context(), recordKey, clientv3.WithPrefix())
+	must(d.T, err)
+	clone := d.schedule
+	clone.Etcd = namespace.NewKV(d.schedule.Etcd, recordKey+"-clone/")
+	for _, kv := range all.Kvs {
+		_, err := clone.Etcd.Put(d.Context(), string(kv.Key), string(kv.Value))
+		must(d.T, err)
+	}
+	return clone
+}
+
 func (d *depot) wantLatest(want int64, alarm string) {
 	d.Helper()
-	must(d.T, d.schedule.watch(d.Context()))
+	d.check()
 	st, _ := d.schedule.Status(d.Context())
 	if got := strings.Join(st.Problems, "\n"); d.latest() != want || !strings.Contains(got, alarm) || (alarm == "") != (got == "") {
 		d.Errorf("a restore takes backup %d, and the alarms are %q; want %d and %q", d.latest(), got, want, alarm)
@@ -229,12 +252,15 @@ func (d *depot) readBackAll() {
 	d.backUp()
 }
 
-// flip damages a file, or repairs that damage.
+// flip damages a file, or repairs that damage. As with a failing disk, no listing shows that.
 func (d *depot) flip(name string) {
+	info, statErr := os.Stat(name)
 	data, err := os.ReadFile(name)
-	must(d.T, err)
+	must(d.T, errors.Join(statErr, err))
+	data[100] ^= 1
+	data[len(data)*9/10] ^= 1
 	data[len(data)/2] ^= 1
-	must(d.T, os.WriteFile(name, data, 0o600))
+	must(d.T, errors.Join(os.WriteFile(name, data, 0o600), os.Chtimes(name, info.ModTime(), info.ModTime())))
 }
 
 // keptDamage is the story of a file of the first backup, after the schedule has moved on from that.
@@ -284,6 +310,37 @@ func (d *depot) otherServer() Schedule {
 	return other
 }
 
+// rollBack leaves in etcd what a leader does that runs a release without a ledger.
+func (d *depot) rollBack() {
+	r, err := d.schedule.beginRound(d.Context())
+	must(d.T, err)
+	clear(r.ledger)
+	r.record.Storage = findings{}
+	r.last().Examined = ""
+	must(d.T, r.save(d.Context()))
+}
+
+// forgetfulMedium leaves files out of its listings, by their base names.
+type forgetfulMedium struct {
+	medium
+	hidden map[string]bool
+}
+
+func (m forgetfulMedium) List(ctx context.Context) ([]Object, error) {
+	all, err := m.medium.List(ctx)
+	return slices.DeleteFunc(all, func(o Object) bool { return m.hidden[o.Name()] }), err
+}
+
+func (m forgetfulMedium) listFiles(ctx context.Context, dir string) (listing, error) {
+	files, err := m.medium.listFiles(ctx, dir)
+	maps.DeleteFunc(files, func(name string, _ fileInfo) bool { return m.hidden[filepath.Base(name)] })
+	return files, err
+}
+
+type otherMount struct{ medium }
+
+func (otherMount) mountPoint(context.Context) (string, error) { return "/other", nil }
+
 var repositoryStories = map[string]func(*depot){
 	"only changes are uploaded, and restic reads what is kept": func(d *depot) {
 		for range 5 {
@@ -321,10 +378,7 @@ var repositoryStories = map[string]func(*depot){
 		d.schedule.Settings.Keep.Last = 100
 		d.backUp()
 		pack := d.largestPack()
-		data, err := os.ReadFile(pack)
-		data[100]++ // in the constant file or the changing one
-		data[len(data)-1000]++
-		must(d.T, errors.Join(err, os.WriteFile(pack, data, 0o600)))
+		d.flip(pack) // also in the constant file, on which the next backup relies
 
 		d.content[1] = ""
 		d.schedule.Settings.Interval = readBackCycle
@@ -352,15 +406,174 @@ var repositoryStories = map[string]func(*depot){
 		d.want("2 3", "")
 		d.restic("check", "--read-data")
 	},
-	"a backup whose snapshot is lost keeps its data": func(d *depot) {
+	"a backup whose snapshot is lost keeps its data, and gets another": func(d *depot) {
 		d.schedule.Settings.Keep.Last = 3
 		d.backUp()
 		must(d.T, os.Remove(d.glob("restic_*/snapshots/*")[0]))
 		d.backUp()
+		d.want("1 2", "")
+		if d.restic("dump", "latest", "--tag", filepath.Base(d.firstObject()), "/node/pv/file") != d.content[1] {
+			d.Error("restic reads other data")
+		}
+	},
+	"the backups of a release without a ledger are checked and kept": func(d *depot) {
+		d.schedule.Settings.Keep.Last = 3
 		d.backUp()
-		d.want("1 2 3", "BackupNotPruned")
+		d.backUp()
+		d.rollBack()
+		d.check()
+		d.want("1 2", "")
+		d.backUp()
 		d.backUp()
 		d.want("2 3 4", "")
+		d.wantCount("restic_*/snapshots/*", 3)
+	},
+	"no data is deleted while the tree of such a backup is unknown": func(d *depot) {
+		d.schedule.Settings.Keep.Last = 3
+		d.backUp()
+		first := d.glob("restic_*/snapshots/*")[0]
+		d.backUp()
+		d.rollBack()
+		d.flip(first)
+		d.backUp()
+		d.want("1 2 3", "BackupDamaged BackupNotPruned")
+		d.backUp()
+		d.want("2 3 4", "")
+		d.wantCount("restic_*/snapshots/*", 3)
+	},
+	"a listing that lacks files costs no backup its data": func(d *depot) {
+		d.schedule.Settings.Keep.Last = 100
+		d.backUp()
+		d.backUp()
+		honest := d.schedule.Open
+		all := slices.Concat(d.glob("proa_*"), d.glob("restic_*/[is]*/*"), d.glob("restic_*/data/*/*"))
+		for round := range 8 {
+			hidden := map[string]bool{}
+			random := rand.New(rand.NewPCG(uint64(round), 0))
+			for _, name := range all {
+				hidden[filepath.Base(name)] = round == 0 || random.IntN(2) == 0
+			}
+			d.schedule.Open = func() (*Store, error) {
+				store, err := honest()
+				store.medium = forgetfulMedium{store.medium, hidden}
+				return store, err
+			}
+			d.backUp()
+		}
+		d.schedule.Open = honest
+		for _, o := range d.list() {
+			dir, err := d.restore(o, "node")
+			if data, _ := os.ReadFile(dir + "/pv/file"); err != nil || o.Sequence <= 2 && string(data) != d.content[o.Sequence] {
+				d.Errorf("backup %d has other data: %v", o.Sequence, err)
+			}
+		}
+		d.wantCount("proa_*_00000[12]_*", 2)
+	},
+	"a storage that is rolled back keeps the packs that a prune had deleted": func(d *depot) {
+		d.schedule.Settings.Keep.Last = 1
+		must(d.T, os.Remove(filepath.Join(d.node.Storage(), "pv", "constant")))
+		d.backUp()
+		must(d.T, os.CopyFS(d.dir+"-earlier", os.DirFS(d.dir)))
+		d.backUp()
+		must(d.T, errors.Join(os.RemoveAll(d.dir), os.Rename(d.dir+"-earlier", d.dir)))
+
+		d.schedule.Settings.Keep.Last = 100
+		d.backUp()
+		d.want("1 3", "BackupDamaged")
+	},
+	"a damaged backup takes the place of no good one": func(d *depot) {
+		d.backUp()
+		d.backUp()
+		must(d.T, os.Truncate(d.glob("proa_*")[1], 10))
+		d.content[2] = ""
+		d.check()
+		d.want("1 2 3", "BackupDamaged")
+	},
+	"the mount point of a share receives no backup": func(d *depot) {
+		d.backUp()
+		mounted, below := d.schedule.Open, d.TempDir()
+		d.schedule.Open = func() (*Store, error) {
+			store := OpenDirectory(below, diskspace.Reserve{})
+			store.medium = otherMount{store.medium}
+			return store, nil
+		}
+		d.check()
+		d.want("", "BackupFailed")
+		d.backUp()
+		if files, _ := os.ReadDir(below); len(files) > 0 {
+			d.Errorf("got %v below the mount point", files)
+		}
+
+		d.schedule.Open = mounted
+		d.check()
+		d.want("1 2", "")
+	},
+	"a clone that knows of it deletes nothing, and a restore asks": func(d *depot) {
+		d.backUp()
+		original, isClone := d.schedule, true
+		d.schedule = d.clone()
+		d.schedule.IsClone = func() bool { return isClone }
+		d.schedule.AdoptClone = func() error { isClone = false; return nil }
+		for range 3 {
+			d.backUp()
+		}
+		d.want("1 2 3 4", "BackupProvisional")
+		d.wantLatest(0, "cloned")
+
+		d.schedule = original
+		d.wantLatest(0, "cloned")
+		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
+		d.wantLatest(5, "")
+		d.wantCount("proa_*_000001_*", 1)
+	},
+	"a perfect clone shows in the storage": func(d *depot) {
+		d.backUp()
+		original := d.schedule
+		clone := d.clone()
+		d.schedule = clone
+		d.backUp()
+		d.schedule = original
+		d.wantLatest(0, "cloned")
+
+		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
+		d.wantLatest(3, "")
+		d.schedule = clone // it still runs
+		d.wantLatest(0, "cloned")
+	},
+	"a storage may report that a deleted file does not exist": func(d *depot) {
+		d.useBucket()
+		d.bucket.fault = func(w http.ResponseWriter, r *http.Request) bool {
+			key := strings.TrimPrefix(r.URL.Path, "/bucket/")
+			isMissing := d.bucket.files[key] == nil && d.bucket.objects[key] == nil
+			return r.Method == http.MethodDelete && isMissing && s3Error(w, http.StatusNotFound, "NoSuchKey")
+		}
+		d.backUp()
+		d.retire()
+		d.backUp()
+		d.backUp()
+		d.want("2 3", "")
+	},
+	"a bucket that is full gets room again, although it accepts no lock": func(d *depot) {
+		d.useBucket()
+		d.backUp()
+		size := func() (size int) {
+			for _, data := range d.bucket.files {
+				size += len(data)
+			}
+			return size
+		}
+		quota := size() + 3<<20
+		d.bucket.fault = func(w http.ResponseWriter, r *http.Request) bool {
+			return r.Method == http.MethodPut && size() > quota && s3Error(w, http.StatusForbidden, "QuotaExceeded")
+		}
+		d.change("dump", 5<<20)
+		_, err := d.schedule.step(d.Context())
+		must(d.T, err)
+		d.want("1", "BackupFailed")
+
+		d.change("dump", 0)
+		d.backUp()
+		d.want("1 2", "")
 	},
 	"a lost pack of trees that is put back repairs its backup": func(d *depot) {
 		d.schedule.Settings.Keep.Last = 100
@@ -386,20 +599,18 @@ var repositoryStories = map[string]func(*depot){
 		ctx, stop := context.WithCancel(d.Context())
 		defer stop()
 		stopping := d.schedule
-		r, err := stopping.loadAll(ctx)
-		must(d.T, err)
-		r.Running = attempt{Node: stopping.Node, Time: d.now, Options: optionsOf(stopping.Settings)}
-		must(d.T, stopping.save(ctx, r))
-
-		stopping.Now = func() time.Time { // a prune begins once the backup is recorded
-			if saved, _ := stopping.load(d.Context()); saved.Running.Node == "" {
+		stopping.Now = func() time.Time { // a sweep begins once the backup is recorded
+			if saved, _ := stopping.load(d.Context()); saved.Storage.SweepDue {
 				stop()
 			}
 			return d.now
 		}
-		if err := stopping.attempt(ctx, &r); err != nil || ctx.Err() == nil || r.Good.Error != "" {
-			d.Errorf("the attempt ended with %v, and its prune with %q; stopped: %v", err, r.Good.Error, ctx.Err())
+		if _, err := stopping.step(ctx); !errors.Is(err, context.Canceled) {
+			d.Errorf("the round ended with %v, want it to be stopped", err)
 		}
+		d.want("1 2 3", "")
+		d.check()
+		d.want("2 3", "")
 	},
 	"a damaged backup that is deleted holds no data": func(d *depot) {
 		d.schedule.Settings.Keep.Last = 100
@@ -408,11 +619,13 @@ var repositoryStories = map[string]func(*depot){
 		for _, name := range d.glob("restic_*/snapshots/*") {
 			must(d.T, os.Remove(name))
 		}
+		d.rollBack()
 		d.backUp()
-		d.want("1 2 3", "BackupNotPruned")
+		d.want("1 2 3", "BackupDamaged BackupNotPruned")
 		for _, o := range d.list()[1:] {
 			must(d.T, os.Remove(filepath.Join(d.dir, o.Name())))
 		}
+		d.now = d.now.Add(damageAlarm)
 		d.backUp()
 		d.want("3 4", "")
 	},
@@ -556,11 +769,13 @@ var repositoryStories = map[string]func(*depot){
 	"a former leader completes no backup": func(d *depot) {
 		d.backUp()
 		d.merged = func() {
-			_, err := d.schedule.takeRepositories(d.Context(), d.store())
-			must(d.T, err)
+			next, err := d.schedule.loadRepositories(d.Context())
+			must(d.T, errors.Join(err, next.commit(d.Context())))
 		}
-		_, err := d.schedule.step(d.Context())
-		must(d.T, err)
+		if _, err := d.schedule.step(d.Context()); !errors.Is(err, errReplaced) {
+			d.Errorf("got %v, want %v", err, errReplaced)
+		}
+		d.check()
 		d.want("1", "BackupFailed")
 		d.backUp()
 		d.backUp()
@@ -622,16 +837,18 @@ var repositoryStories = map[string]func(*depot){
 		d.wantLatest(0, "its backups are provisional")
 	},
 	"a takeover with an impossible number stops no backup": func(d *depot) {
-		must(d.T, os.WriteFile(filepath.Join(d.dir, Takeover{d.schedule.Origin, 1 << 60}.name()), nil, 0o600))
+		must(d.T, os.WriteFile(filepath.Join(d.dir, Takeover{Origin: d.schedule.Origin, Sequence: 1 << 60}.name()), nil, 0o600))
 		d.backUp()
 		d.want("1", "")
 	},
 	"a cluster without backups has no provisional ones": func(d *depot) {
 		d.backUp()
 		d.reincarnate()
-		d.schedule.Started = d.now
 		must(d.T, d.store().TakeOver(d.Context(), d.schedule.Origin))
-		d.wantLatest(1, "")
+		all, takeovers, err := d.store().history(d.Context(), d.schedule.Origin.Cluster)
+		if contest, _ := contestOf(all, takeovers, d.schedule.Origin); err != nil || contest != "" || d.latest() != 1 {
+			d.Errorf("got %q, %v; a restore takes backup %d, want the first", contest, err, d.latest())
+		}
 	},
 	"a restore in place takes over, but not in place of a rehearsal": func(d *depot) {
 		d.backUp()

@@ -3,14 +3,17 @@ package schedule
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -88,7 +91,19 @@ func (s *s3) failed(action string, err error) error {
 		return nil
 	}
 	message := printable.Line(printable.Truncate(s.config.redact(err.Error()), maxMessage))
-	return fmt.Errorf("%s %s at %s: %s", action, s.place, s.config.endpoint.Host, message)
+	failure := fmt.Errorf("%s %s at %s: %s", action, s.place, s.config.endpoint.Host, message)
+	if isFull(err) {
+		return fileError{failure, syscall.ENOSPC}
+	}
+	return failure
+}
+
+// fullWords match how providers report an exhausted disk or quota, for which S3 has no code.
+var fullWords = regexp.MustCompile(`(?i)quota|storage.?full|cap.exceeded|insufficient.?(storage|capacity)|no.space|no.writable.volumes`)
+
+func isFull(err error) bool {
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	return ok && (response.StatusCode == http.StatusInsufficientStorage || fullWords.MatchString(response.Code+" "+response.Message))
 }
 
 func (s *s3) List(ctx context.Context) ([]Object, error) {
@@ -101,6 +116,7 @@ func (s *s3) List(ctx context.Context) ([]Object, error) {
 	for _, entry := range entries {
 		if o, ok := s.parseKey(entry.Key); ok {
 			o.Size = entry.Size
+			o.modified = modificationOf(entry.LastModified)
 			all = append(all, o)
 		}
 	}
@@ -136,6 +152,9 @@ func (s *s3) abortUnfinished(ctx context.Context, next Object) (err error) {
 			err = upload.Err
 		case err == nil && ok && o.isAbandonedBy(next):
 			err = s.client.AbortMultipartUpload(ctx, s.place.Name, upload.Key, upload.UploadID)
+			if minio.ToErrorResponse(err).Code == minio.NoSuchUpload {
+				err = nil
+			}
 		}
 	}
 	return s.failed("discard unfinished uploads in", err)

@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/proa-project/proa/internal/userdata/repository/restic"
 )
 
 // This file keeps the files of repositories in a bucket.
@@ -51,7 +53,7 @@ func (s *s3) getFile(ctx context.Context, name string, offset, length int64) (da
 		defer body.Close()
 
 		received := bytes.NewBuffer(make([]byte, 0, max(0, min(info.Size, 16<<20))+bytes.MinRead))
-		_, err = received.ReadFrom(io.LimitReader(body, maxFile))
+		_, err = received.ReadFrom(io.LimitReader(body, restic.MaxFile))
 		data = received.Bytes()
 		if size := int64(len(data)); length > 0 && header.Get("Content-Range") == "" { // HTTP lets a server ignore a range
 			data = data[min(offset, size):min(offset+length, size)]
@@ -71,13 +73,14 @@ func (s *s3) getFile(ctx context.Context, name string, offset, length int64) (da
 	return data, failure
 }
 
-func (s *s3) listFiles(ctx context.Context, dir string) (map[string]int64, error) {
-	entries, err := s.list(ctx, minio.ListObjectsOptions{Prefix: s.key(dir) + "/", Recursive: true})
-	sizes := map[string]int64{}
+func (s *s3) listFiles(ctx context.Context, dir string) (listing, error) {
+	start := s.key(dir) + "/"
+	entries, err := s.list(ctx, minio.ListObjectsOptions{Prefix: start, Recursive: true})
+	files := listing{}
 	for _, entry := range entries {
-		sizes[path.Base(entry.Key)] = entry.Size
+		files[strings.TrimPrefix(entry.Key, start)] = fileInfo{entry.Size, modificationOf(entry.LastModified)}
 	}
-	return sizes, s.failed("list", err)
+	return files, s.failed("list", err)
 }
 
 func (s *s3) names(ctx context.Context, dir, prefix string) (names []string, _ error) {
@@ -127,3 +130,7 @@ func (s *s3) removeFile(ctx context.Context, name string) error {
 }
 
 func (*s3) removeEmpty(string) {}
+
+func (*s3) mountPoint(context.Context) (string, error) { return "", nil }
+
+func (*s3) onStall(func()) {}

@@ -2,9 +2,7 @@ package schedule
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -14,7 +12,6 @@ import (
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/blocking"
 	"github.com/proa-project/proa/internal/sys/printable"
@@ -25,12 +22,8 @@ import (
 
 const (
 	recordKey = "proa.dev/backup"
-	// statusTimeout bounds the read of the record for a status.
-	statusTimeout = 2 * time.Second
 	// pollInterval is how soon the schedule notices retired keys.
 	pollInterval = 5 * time.Second
-	// watchInterval is how soon it notices a new server, a takeover, or the backups of a rehearsal.
-	watchInterval = time.Minute
 	// stopTimeout allows for discarding an upload and removing a lock.
 	stopTimeout = 7 * time.Second
 	// maxError limits an error in the record, in bytes.
@@ -40,7 +33,7 @@ const (
 // ErrIncomplete means that a backup would lack a consistent copy of some volumes.
 var ErrIncomplete = errors.New("some volumes cannot be included")
 
-// Schedule uploads backups regularly, and deletes the expired ones.
+// Schedule keeps a recent, intact backup in its storage, and deletes the expired ones.
 type Schedule struct {
 	Settings settings.Backup // with S3Config set
 	Origin   Origin
@@ -55,6 +48,9 @@ type Schedule struct {
 	EarlierKeys func() []age.Identity
 	// Predecessors are the incarnations that this one has replaced on this host.
 	Predecessors []int64
+	// IsClone, if set, reports whether this server's state was copied from another host's, until AdoptClone is called.
+	IsClone    func() bool
+	AdoptClone func() error
 	// Ready is false while the server is starting, and while the servers change their settings.
 	Ready func() bool
 	// Write writes a backup, and returns its records of the volumes. For AllVolumes, it returns ErrIncomplete if one is
@@ -82,77 +78,49 @@ func (s Schedule) Run(ctx context.Context) {
 }
 
 func (s Schedule) repeat(ctx context.Context) {
-	var watched time.Time
+	var checked time.Time // on the monotonic clock
 	wallclock.System.Repeat(ctx, func() time.Duration {
 		if !s.Ready() {
 			return time.Second
 		}
-		delay, err := s.step(ctx)
+		r, err := s.load(ctx)
+		delay := r.withKeys(s.Retirements()).delay(s.Settings, s.Now())
+		isDue := delay == 0 || r.Running.Node != "" || time.Since(checked) >= r.Storage.checkInterval()
+		if err == nil && isDue {
+			_ = s.sharePasswords(ctx) // the next backup reports what fails
+			delay, err = s.step(ctx)
+			checked = time.Now()
+		}
+
 		if err != nil && ctx.Err() == nil {
 			s.Log.Warn("Failed to update the record of off-site backups", "err", err)
 			return firstRetry
-		}
-		if delay > 0 && remaining(watched, watchInterval, s.Now()) == 0 {
-			watched = s.Now()
-			_ = errors.Join(s.sharePasswords(ctx), s.watch(ctx)) // the next backup reports what fails
 		}
 		return min(delay, pollInterval)
 	})
 }
 
-// watch records whether a restore would take the last backup.
-func (s Schedule) watch(ctx context.Context) error {
-	if len(s.Settings.Recipients) == 0 {
-		return nil
-	}
-	store, err := s.Open()
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	listCtx, cancel := context.WithTimeout(ctx, firstRetry)
-	defer cancel()
-	contest, err := s.contest(listCtx, store)
-	if err != nil {
-		return err
-	}
-
-	r, err := s.loadAll(ctx)
-	if err != nil || r.Contest == contest {
-		return err
-	}
-	r.Contest = contest
-	return s.save(ctx, r)
-}
-
-// step uploads a backup if one is due, and returns the delay until the next one.
+// step takes a round, and returns the delay until the next backup.
 func (s Schedule) step(ctx context.Context) (time.Duration, error) {
-	r, err := s.loadAll(ctx)
+	r, err := s.beginRound(ctx)
 	if err != nil {
 		return 0, err
 	}
-	retirements := s.Retirements()
-	r = r.withKeys(retirements)
-
-	switch delay := r.delay(s.Settings, s.Now()); {
-	case r.Running.Node != "":
-		r = r.fail("the upload was interrupted", s.Now())
-	case delay > 0:
-		return delay, nil
-	default:
-		r.Running = attempt{Node: s.Node, Time: s.Now(), Options: optionsOf(s.Settings), Retirements: retirements}
-		if err := s.save(ctx, r); err != nil {
-			return 0, err
-		}
-		if err := s.attempt(ctx, &r); err != nil && ctx.Err() == nil {
-			s.Log.Warn("Failed to upload a backup", "err", err)
-			r = r.fail(oneLine(err), s.Now())
-		}
+	r.record = r.record.withKeys(s.Retirements())
+	if r.record.Running.Node != "" {
+		r.record = r.record.fail("the upload was interrupted", false, s.Now())
+		r.record.Storage.Newest = 0 // its files are new, but need no reading
 	}
-	if err := ctx.Err(); err != nil {
+
+	if len(s.Settings.Recipients) > 0 {
+		err = r.reconcile(ctx)
+	} else if r.record.delay(s.Settings, s.Now()) == 0 {
+		err = r.try(ctx, func(ctx context.Context) error { return s.attemptLocally(ctx, &r.record) })
+	}
+	if err != nil {
 		return 0, err
 	}
-	return r.delay(s.Settings, s.Now()), s.save(ctx, r)
+	return r.record.delay(s.Settings, s.Now()), r.save(ctx)
 }
 
 // oneLine returns the text of err for the record, or "" for nil.
@@ -161,76 +129,4 @@ func oneLine(err error) string {
 		return ""
 	}
 	return printable.Truncate(strings.Join(strings.Fields(err.Error()), " "), maxError)
-}
-
-// load returns the record, or a new one if etcd has none for this schedule.
-func (s Schedule) load(ctx context.Context, options ...clientv3.OpOption) (record, error) {
-	own := record{To: s.Settings.To.String(), Origin: s.Origin}
-	response, err := s.Etcd.Get(ctx, recordKey, options...)
-	if err != nil || len(response.Kvs) == 0 {
-		return own, err
-	}
-
-	var stored record
-	if json.Unmarshal(response.Kvs[0].Value, &stored) != nil || stored.To != own.To || stored.Origin != own.Origin {
-		return own, nil
-	}
-	return stored, nil
-}
-
-// loadAll is load with the inventory.
-func (s Schedule) loadAll(ctx context.Context) (record, error) {
-	r, err := s.load(ctx)
-	if err == nil {
-		r.Copies, err = s.loadCopies(ctx)
-	}
-	return r, err
-}
-
-// copiesKey is where the inventory is stored. It must outlive the record, which is replaced while --backup-to names
-// another place, and rewritten by a leader that runs an earlier release.
-func (s Schedule) copiesKey() string {
-	return recordKey + "/copies/" + digest(fmt.Sprintln(s.Settings.To.String(), s.Origin))
-}
-
-func (s Schedule) loadCopies(ctx context.Context) (copies inventory, err error) {
-	response, err := s.Etcd.Get(ctx, s.copiesKey())
-	if err == nil && len(response.Kvs) > 0 {
-		_ = json.Unmarshal(response.Kvs[0].Value, &copies) // a corrupt one must not stop the backups
-	}
-	return copies, err
-}
-
-func (s Schedule) save(ctx context.Context, r record) error {
-	data, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	copies, err := json.Marshal(r.Copies)
-	if err != nil {
-		return err
-	}
-	_, err = s.Etcd.Txn(ctx).Then(clientv3.OpPut(recordKey, string(data)), clientv3.OpPut(s.copiesKey(), string(copies))).Commit()
-	return err
-}
-
-// Status returns the state of the cluster's backups, on any server and without a quorum.
-func (s Schedule) Status(ctx context.Context) (*control.Backup, control.BackupHealth) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	r, err := s.load(ctx, clientv3.WithSerializable())
-	st, health := r.status(s.Settings), r.health(s.Settings, s.Started, s.Now())
-	st.RetiredKeys = r.Good.Retirements != s.Retirements() // also if the record is new, or unknown
-	if err != nil {
-		health.Alarms = nil
-		health.Alarmf(control.BackupOverdue, "the last backup is unknown: %v", err)
-	}
-	if _, err := LoadConfig(s.Settings.S3Config); err != nil && s.Settings.To.Dir == "" && r.Failed.Error != oneLine(err) {
-		health.Alarmf(control.BackupMisconfigured, "this server cannot upload when it leads: %v", err)
-	}
-
-	for _, alarm := range health.Alarms {
-		st.Problems = append(st.Problems, alarm.Message)
-	}
-	return st, health
 }

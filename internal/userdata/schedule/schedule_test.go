@@ -182,6 +182,15 @@ func TestSchedule(t *testing.T) {
 			s.states["b"] = archive.Consistent
 			s.pass(time.Hour, "7:volumes", "")
 		},
+		"a last good copy that is gone is not named": func(s *site) {
+			s.states["b"] = archive.Missing
+			s.pass(time.Minute, "1:volumes 2:partial", "BackupIncomplete")
+			maps.DeleteFunc(s.bucket.objects, func(name string, _ []byte) bool { return SequenceOf(name) == 1 })
+			s.pass(time.Second, "2:partial", "BackupIncomplete")
+			if st, _ := s.schedule.Status(s.Context()); st.Lacking[0].LastConsistent != 0 {
+				s.Errorf("got %+v, want no copy of b", st.Lacking)
+			}
+		},
 		"retired keys make a backup due": func(s *site) {
 			s.pass(time.Minute, "2:volumes", "")
 			s.retirements++

@@ -5,31 +5,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
 
 // This file decides whose backups count. Nothing in a store tells a recovery from a rehearsal, so the backups of a
-// restored cluster are provisional until it has taken over.
+// restored or cloned cluster are provisional until it has taken over.
 
 // Takeover declares that an incarnation has replaced all that wrote backups before a sequence number. It is a file, of
 // which only the name counts.
 type Takeover struct {
 	Origin
 	Sequence int64
+	// Disputed makes it the opposite: the incarnation has had two writers since that number. Earlier releases ignore it.
+	Disputed bool
 }
 
-const takeoverPrefix = "takeover_"
+const takeoverPrefix, disputedSuffix = "takeover_", "_disputed"
 
 func (t Takeover) name() string {
-	return fmt.Sprintf("%s%s_%06d_%d", takeoverPrefix, t.Cluster, t.Sequence, t.Incarnation)
+	name := fmt.Sprintf("%s%s_%06d_%d", takeoverPrefix, t.Cluster, t.Sequence, t.Incarnation)
+	if t.Disputed {
+		name += disputedSuffix
+	}
+	return name
 }
 
 // Takeovers returns those of all clusters, the last first.
 func (s *Store) Takeovers(ctx context.Context) (all []Takeover, _ error) {
 	names, err := s.names(ctx, ".", takeoverPrefix)
 	for _, name := range names {
-		var t Takeover
+		t := Takeover{Disputed: strings.HasSuffix(name, disputedSuffix)}
 		_, _ = fmt.Sscanf(strings.ReplaceAll(name, "_", " "), "takeover %s %d %d", &t.Cluster, &t.Sequence, &t.Incarnation)
 		// A field that cannot be parsed gives another name. The next backups need room above the number.
 		if t.name() == name && t.Sequence < 1<<(sequenceBits-1) {
@@ -52,7 +59,7 @@ func standingOf(all []Object, takeovers []Takeover) (s standing) {
 	first := slices.MinFunc(all, func(a, b Object) int { return cmp.Compare(a.Incarnation, b.Incarnation) })
 	for _, owner := range slices.Concat(takeovers, []Takeover{{Origin: first.Origin}}) {
 		last := slices.IndexFunc(all, func(o Object) bool { return o.Origin == owner.Origin })
-		if last < 0 { // it was lost before its first backup
+		if owner.Disputed || last < 0 { // it may have been lost before its first backup
 			continue
 		}
 		s.last = all[last]
@@ -106,54 +113,96 @@ func (s *Store) TakeOver(ctx context.Context, origin Origin) error {
 		return errors.New(s.place.String() + " has no backup of this cluster")
 	}
 
-	own := Takeover{origin, max(nextSequence(all, origin.Cluster), takeoverSequence(takeovers, origin.Cluster)+1)}
-	_, err = s.put(ctx, own.name(), strings.NewReader("The name of this file tells proa whose backups to restore.\n"))
+	sequence := max(nextSequence(all, origin.Cluster), takeoverSequence(takeovers, origin.Cluster)+1)
+	return s.putTakeover(ctx, Takeover{Origin: origin, Sequence: sequence})
+}
+
+func (s *Store) putTakeover(ctx context.Context, t Takeover) error {
+	_, err := s.put(ctx, t.name(), strings.NewReader("The name of this file tells proa whose backups to restore.\n"))
 	return err
 }
 
-// inherit takes over from an incarnation that this one has replaced on its own host, which no rehearsal does.
-func (s Schedule) inherit(ctx context.Context, store *Store) error {
-	if len(s.Predecessors) == 0 {
-		return nil
+// inherits reports whether an origin takes over from an incarnation that it has replaced on its own host, which no
+// rehearsal does.
+func inherits(all []Object, takeovers []Takeover, origin Origin, predecessors []int64) bool {
+	hasTakenOver := slices.ContainsFunc(takeovers, func(t Takeover) bool { return t.Origin == origin })
+	if len(all) == 0 || hasTakenOver {
+		return false
 	}
-	all, takeovers, err := store.history(ctx, s.Origin.Cluster)
-	hasTakenOver := slices.ContainsFunc(takeovers, func(t Takeover) bool { return t.Origin == s.Origin })
-	if err != nil || len(all) == 0 || hasTakenOver {
-		return err
-	}
-
 	now := standingOf(all, takeovers)
-	isStranger := func(o Object) bool { return o.Origin != s.Origin && !slices.Contains(s.Predecessors, o.Incarnation) }
-	if !slices.Contains(s.Predecessors, now.last.Incarnation) || slices.ContainsFunc(now.rivals, isStranger) {
-		return nil
+	isStranger := func(o Object) bool { return o.Origin != origin && !slices.Contains(predecessors, o.Incarnation) }
+	isSuccessor := slices.Contains(predecessors, now.last.Incarnation) && !slices.ContainsFunc(now.rivals, isStranger)
+	return isSuccessor && !isDisputed(takeovers, now.last.Origin)
+}
+
+// lastTakeover returns the number of a cluster's last takeover that is no dispute, up to a limit, or 0.
+func lastTakeover(takeovers []Takeover, cluster string, limit int64) int64 {
+	for _, t := range takeovers {
+		if t.Cluster == cluster && !t.Disputed && t.Sequence <= limit {
+			return t.Sequence
+		}
 	}
-	return store.TakeOver(ctx, s.Origin)
+	return 0
+}
+
+// disputeSince returns the first number from which an origin has had two writers, ignoring the disputes before another.
+func disputeSince(takeovers []Takeover, origin Origin, settled int64) (from int64, exists bool) {
+	for _, t := range slices.Backward(takeovers) {
+		if t.Disputed && t.Origin == origin && t.Sequence >= settled {
+			return t.Sequence, true
+		}
+	}
+	return 0, false
+}
+
+// isDisputed reports whether an origin has had two writers since the cluster's last takeover.
+func isDisputed(takeovers []Takeover, origin Origin) bool {
+	_, exists := disputeSince(takeovers, origin, lastTakeover(takeovers, origin.Cluster, math.MaxInt64))
+	return exists
+}
+
+// doubtOf returns the number from which the last backups of an origin may be a clone's. A takeover does not tell the two
+// writers apart, so it ends that only with the backup that follows it.
+func doubtOf(all []Object, takeovers []Takeover, origin Origin) (from int64, exists bool) {
+	last := slices.IndexFunc(all, func(o Object) bool { return o.Origin == origin })
+	if last < 0 {
+		return 0, false
+	}
+	return disputeSince(takeovers, origin, lastTakeover(takeovers, origin.Cluster, all[last].Sequence))
 }
 
 // contest is why a restore would not take a schedule's last backup by itself.
 type contest string
 
-const ownProvisional, othersProvisional contest = "own", "others"
+const ownProvisional, othersProvisional, disputed contest = "own", "others", "disputed"
 
-func (s Schedule) contest(ctx context.Context, store *Store) (contest, error) {
-	all, takeovers, err := store.history(ctx, s.Origin.Cluster)
-	if err != nil || !slices.ContainsFunc(all, func(o Object) bool { return o.Origin == s.Origin }) {
-		return "", err
+// contestOf also reports whether the origin's next backup ends a doubt.
+func contestOf(all []Object, takeovers []Takeover, origin Origin) (_ contest, awaitsBackup bool) {
+	if isDisputed(takeovers, origin) {
+		return disputed, false
 	}
+	if !slices.ContainsFunc(all, func(o Object) bool { return o.Origin == origin }) {
+		return "", false
+	}
+
+	_, awaitsBackup = doubtOf(all, takeovers, origin)
 	switch now := standingOf(all, takeovers); {
-	case now.last.Origin != s.Origin:
-		return ownProvisional, nil
+	case now.last.Origin != origin:
+		return ownProvisional, awaitsBackup
 	case len(now.rivals) > 0:
-		return othersProvisional, nil
+		return othersProvisional, awaitsBackup
 	}
-	return "", nil
+	return "", awaitsBackup
 }
 
 // alarm returns the message of its alarm, given --backup-to.
 func (c contest) alarm(to string) string {
 	whose := "its backups are provisional"
-	if c == othersProvisional {
+	switch c {
+	case othersProvisional:
 		whose = "another cluster with the same history has written backups there"
+	case disputed:
+		whose = "a server has been cloned or moved, and two may be writing there: no backup is deleted, and the new ones are provisional"
 	}
 	return fmt.Sprintf("%s, so a restore asks which to take; if this is the cluster in use, run `proa backup %s --take-over`", whose, to)
 }

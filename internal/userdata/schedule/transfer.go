@@ -18,7 +18,8 @@ var errLostEncryption = errors.New("the backups were encrypted before the cluste
 	"pass keys in --backup-recipients to `proa up`, or use another prefix for backups without encryption")
 
 // Upload stores the backup that write produces, encrypted for the recipients, and returns o with its remaining fields
-// set. It checks the backup on the way, and creates no object unless that is complete.
+// set, and a sequence number of at least its own. It checks the backup on the way, and creates no object unless that
+// is complete.
 func (s *Store) Upload(ctx context.Context, o Object, recipients []string, write func(io.Writer) error) (Object, error) {
 	return s.upload(ctx, o, recipients, io.Discard, func(w io.Writer, _ Object) error { return write(w) })
 }
@@ -41,7 +42,7 @@ func (s *Store) upload(
 	if len(keys) == 0 && lostEncryption(before, o.Origin) {
 		return o, errLostEncryption
 	}
-	o.Sequence = max(nextSequence(before, o.Cluster), takeoverSequence(takeovers, o.Cluster))
+	o.Sequence = max(o.Sequence, nextSequence(before, o.Cluster), takeoverSequence(takeovers, o.Cluster))
 	o.Encrypted = len(keys) > 0
 	if !o.Scheduled {
 		_ = s.abortUnfinished(ctx, o) // it must not prevent a backup; a schedule raises an alarm instead
@@ -66,7 +67,7 @@ func (s *Store) upload(
 		return o, writeErr
 	}
 	if err != nil {
-		return o, err
+		return o, s.noteFull(err)
 	}
 	return o, s.confirm(ctx, o)
 }

@@ -43,7 +43,7 @@ func (s *s3) retry(ctx context.Context, request func() error) error {
 func (s *s3) isTemporary(err error) bool {
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		status := response.StatusCode
-		isServers := status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+		isServers := status >= http.StatusInternalServerError && status != http.StatusNotImplemented && !isFull(err)
 		// S3 also reports these with the statuses 200 and 400.
 		hasTemporaryCode := slices.Contains([]string{"InternalError", "SlowDown", "RequestTimeout"}, response.Code)
 		return isServers || hasTemporaryCode || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout

@@ -7,5 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Main(m, suite.Needs{Tools: []string{"seaweedfs"}, Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
+	tools := []string{"seaweedfs", "current-restic"}
+	suite.Main(m, suite.Needs{Tools: tools, Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
 }

@@ -24,6 +24,8 @@ type index struct {
 	condemned []ID
 	// suspects are the packs that may be damaged or lost. Their blobs may be missing from blobs.
 	suspects map[ID]bool
+
+	usage *usage // the result of the last walks, or nil
 }
 
 // location is an entry without its key, to save memory.
@@ -81,6 +83,30 @@ func (r *Repository) LoadIndex(ctx context.Context, condemned []ID) error {
 			return err
 		}
 	}
+}
+
+// CatchUp is LoadIndex, unless the loaded index has exactly the given files, which are results of Files.List.
+func (r *Repository) CatchUp(ctx context.Context, condemned []ID, indexFiles, packs map[string]int64) error {
+	sizes := byID(packs)
+	isCurrent := r.hasIndexFiles(byID(indexFiles))
+	for _, p := range r.packs {
+		if p.id != (ID{}) && !p.gone {
+			isCurrent = isCurrent && sizes[p.id] == p.size
+			delete(sizes, p.id)
+		}
+	}
+	for _, id := range r.condemned {
+		delete(sizes, id)
+	}
+
+	if isCurrent && len(sizes) == 0 {
+		return nil
+	}
+	return r.LoadIndex(ctx, condemned)
+}
+
+func (x *index) hasIndexFiles(files map[ID]int64) bool {
+	return x.indexFiles != nil && maps.EqualFunc(x.indexFiles, files, func(indexFile, int64) bool { return true })
 }
 
 func (r *Repository) loadIndexOnce(ctx context.Context, condemned []ID) (complete bool, _ error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/proa-project/proa/internal/sys/pace"
@@ -41,7 +42,7 @@ const (
 
 const writerName, readerName = "proa-schedule", "proa-restore"
 
-// Lock locks the repository until unlock is called.
+// Lock locks the repository until unlock is called. On a full storage, a prune only respects the locks of others.
 func (r *Repository) Lock(ctx context.Context, purpose Purpose) (unlock func(), _ error) {
 	own := lock{Time: time.Now(), Exclusive: purpose == Pruning, Username: writerName, PID: os.Getpid()}
 	own.Hostname, _ = os.Hostname() // it is only a hint
@@ -49,7 +50,7 @@ func (r *Repository) Lock(ctx context.Context, purpose Purpose) (unlock func(), 
 		own.Username = readerName
 	}
 	id, err := r.saveJSON(ctx, locksDir, own)
-	if err != nil {
+	if makesRoom := purpose == Pruning && errors.Is(err, syscall.ENOSPC); err != nil && !makesRoom {
 		return nil, err
 	}
 
@@ -80,6 +81,9 @@ func (r *Repository) Lock(ctx context.Context, purpose Purpose) (unlock func(), 
 	})
 	return unlock, nil
 }
+
+// CheckLocks returns ErrLocked while restic rewrites the repository. Only the process that may back up may call it.
+func (r *Repository) CheckLocks(ctx context.Context) error { return r.checkLocks(ctx, ID{}, false) }
 
 func (r *Repository) checkLocks(ctx context.Context, own ID, exclusive bool) error {
 	files, err := r.list(ctx, locksDir)

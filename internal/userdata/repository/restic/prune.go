@@ -14,78 +14,75 @@ import (
 // then delete only packs on which its successor does not rely, however late it does so.
 type Guard func(condemned []ID) error
 
-// maxCondemned limits the record of a Guard. The next prune deletes the rest.
+// maxCondemned limits the record of a Guard. A prune deletes more packs in several batches.
 const maxCondemned = 4000
 
-// ErrUnknownNeeds means that a prune has deleted no data, because a snapshot of Repository.Listed or one of its trees is
-// lost. Users may have a copy of that file, which would be useless without the data that it refers to.
+// ErrUnknownNeeds means that a prune has deleted no data, because a tree of Needs.Trees is lost. Users may have a copy of
+// its pack, which would be useless without the data that it refers to.
 var ErrUnknownNeeds = errors.New("cannot tell which data is needed")
 
-// Prune deletes the snapshots that expired selects, and the data that only they need. It returns the remaining snapshots
-// that lack some of their data. The caller must hold a lock for Pruning, and call Repair before and afterwards.
-// After an error of either, the index must be loaded again.
-func (r *Repository) Prune(ctx context.Context, expired func([]Snapshot) []Snapshot, guard Guard) (incomplete []Snapshot, _ error) {
-	if err := r.catchUp(ctx); err != nil {
-		return nil, err
-	}
-	for id := range r.suspects {
-		return nil, fmt.Errorf("cannot tell which data is needed: %s: %w", nameOf(packsDir, id), ErrDamaged)
-	}
-	kept, err := r.Snapshots(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("cannot tell which data is needed: %w", err)
-	}
-	for _, old := range expired(slices.Clone(kept)) {
-		if err := r.files.Remove(ctx, nameOf(snapshotsDir, old.ID)); err != nil {
-			return nil, err
-		}
-		kept = slices.DeleteFunc(kept, func(s Snapshot) bool { return s.ID == old.ID })
-	}
-
-	u := usage{Repository: r, chunks: map[ID]struct{}{}, trees: map[ID]extent{}}
-	isKnown := map[string]bool{} // by tag
-	for _, s := range kept {
-		found, err := u.walk(ctx, s.Tree)
-		if err != nil {
-			return nil, err
-		}
-		if found != allBlobs {
-			incomplete = append(incomplete, s)
-		}
-		for _, tag := range s.Tags {
-			isKnown[tag] = isKnown[tag] || found != someTrees
-		}
-	}
-	if len(r.suspects) > 0 { // they may have trees that refer to any chunk
-		return incomplete, nil
-	}
-	for _, tag := range r.Listed {
-		if !isKnown[tag] {
-			return incomplete, fmt.Errorf("%w by %s", ErrUnknownNeeds, tag)
-		}
-	}
-
-	wasteful := u.wastefulPacks()
-	wasteful = wasteful[:min(len(wasteful), max(0, maxCondemned-len(r.condemned)))]
-	if err := r.moveBlobs(ctx, wasteful, u.needs); err != nil {
-		return incomplete, err
-	}
-
-	// One bad read must not cost the blobs of a pack. Repair reads it again.
-	if len(r.suspects) > 0 {
-		return incomplete, r.loadKeepingSuspects(ctx)
-	}
-	return incomplete, r.deletePacks(ctx, wasteful, guard)
+// Needs are the root trees whose data a prune keeps.
+type Needs struct {
+	// Trees are those that restores read. The zero ID stands for one that is unknown.
+	Trees []ID
+	// Others keep whatever data can still be reached from them.
+	Others []ID
+	// Room makes the prune delete the unused packs before it writes, although restic then complains if it is interrupted.
+	Room bool
 }
 
-// catchUp loads the index again if restic has added to it since, which its locks allow during a backup.
-func (r *Repository) catchUp(ctx context.Context) error {
-	files, err := r.list(ctx, indexDir)
-	maps.DeleteFunc(files, func(id ID, _ int64) bool { _, known := r.indexFiles[id]; return known })
-	if err != nil || len(files) == 0 {
+// Prune deletes the packs of which less than half is needed. The caller must hold a lock for Pruning, and call Repair
+// before and afterwards. After an error of either, the index must be loaded again.
+func (r *Repository) Prune(ctx context.Context, needs Needs, guard Guard) error {
+	// restic's locks allow it to add files during a backup.
+	if files, err := r.list(ctx, indexDir); err != nil {
+		return err
+	} else if !r.hasIndexFiles(files) {
+		if err := r.loadKeepingSuspects(ctx); err != nil {
+			return err
+		}
+	}
+
+	if err := r.Walk(ctx, slices.Concat(needs.Trees, needs.Others)); err != nil {
 		return err
 	}
-	return r.loadKeepingSuspects(ctx)
+	for _, tree := range needs.Trees {
+		if r.usage.trees[tree] == LacksTrees {
+			return ErrUnknownNeeds
+		}
+	}
+	for id := range r.suspects { // it may have trees that refer to any chunk
+		return fmt.Errorf("%w: %s: %w", ErrUnknownNeeds, nameOf(packsDir, id), ErrDamaged)
+	}
+
+	wasteful, unused := r.usage.wastefulPacks()
+	if needs.Room {
+		if err := r.deleteInBatches(ctx, wasteful[:unused], guard, r.removeCondemned); err != nil || len(r.suspects) > 0 {
+			return err
+		}
+		wasteful = wasteful[unused:]
+	}
+	return r.deleteInBatches(ctx, wasteful, guard, r.deleteCondemned)
+}
+
+// deleteInBatches moves the needed blobs out of packs, and condemns those. It calls remove at least once.
+func (r *Repository) deleteInBatches(ctx context.Context, packs []ID, guard Guard, remove func(context.Context, Guard) error) error {
+	for {
+		batch := packs[:min(len(packs), max(0, cmp.Or(r.maxBatch, maxCondemned)-len(r.condemned)))]
+		packs = packs[len(batch):]
+		if err := r.moveBlobs(ctx, batch, r.usage.needs); err != nil {
+			return err
+		}
+
+		// One bad read must not cost the blobs of a pack. Repair reads it again.
+		if len(r.suspects) > 0 {
+			return r.loadKeepingSuspects(ctx)
+		}
+		r.condemned = append(r.condemned, batch...)
+		if err := remove(ctx, guard); err != nil || len(packs) == 0 {
+			return err
+		}
+	}
 }
 
 func (r *Repository) loadKeepingSuspects(ctx context.Context) error {
@@ -95,61 +92,8 @@ func (r *Repository) loadKeepingSuspects(ctx context.Context) error {
 	return err
 }
 
-// usage is the blobs that snapshots need.
-type usage struct {
-	*Repository
-	chunks map[ID]struct{}
-	trees  map[ID]extent
-}
-
-// extent is how much exists of a tree and all below it.
-type extent uint8
-
-const (
-	someTrees extent = iota
-	allTrees
-	allBlobs
-)
-
-func (u usage) walk(ctx context.Context, tree ID) (found extent, err error) {
-	found, seen := u.trees[tree]
-	if seen {
-		return found, nil
-	}
-
-	found = allBlobs
-	err = readEntries(ctx, u.Repository, tree, func(n *references) error {
-		for _, id := range n.Content {
-			if _, exists := u.blobs[dataBlob][id]; !exists {
-				found = min(found, allTrees)
-			}
-			u.chunks[id] = struct{}{}
-		}
-		if n.Type != Dir {
-			return nil
-		}
-		below, err := u.walk(ctx, n.Subtree)
-		found = min(found, below)
-		return err
-	})
-	if errors.Is(err, errMissing) || errors.Is(err, ErrDamaged) && len(u.suspects) > 0 {
-		found, err = someTrees, nil
-	}
-	u.trees[tree] = found
-	return found, err
-}
-
-func (u usage) needs(k kind, id ID) (needed bool) {
-	if k == treeBlob {
-		_, needed = u.trees[id]
-	} else {
-		_, needed = u.chunks[id]
-	}
-	return needed
-}
-
-// wastefulPacks returns the packs of which less than half is needed, the emptiest first.
-func (u usage) wastefulPacks() (wasteful []ID) {
+// wastefulPacks returns the packs of which less than half is needed, the emptiest first, and how many are unused.
+func (u *usage) wastefulPacks() (wasteful []ID, unused int) {
 	const perBlob = 1 + 2*lengthSize + len(ID{})
 	used := make([]int64, len(u.packs))
 	for k := range kinds {
@@ -162,10 +106,18 @@ func (u usage) wastefulPacks() (wasteful []ID) {
 	for number, p := range u.packs {
 		if !p.gone && used[number] < p.size/2 {
 			wasteful = append(wasteful, p.id)
+			if used[number] == 0 && !u.needsDuplicates(p.id) {
+				unused++
+				used[number] = -1
+			}
 		}
 	}
 	slices.SortFunc(wasteful, func(a, b ID) int { return cmp.Compare(used[u.numbers[a]], used[u.numbers[b]]) })
-	return wasteful
+	return wasteful, unused
+}
+
+func (u *usage) needsDuplicates(pack ID) bool {
+	return slices.ContainsFunc(u.duplicates[pack], func(e entry) bool { return u.needs(e.Kind, e.ID) })
 }
 
 // moveBlobs copies the intact blobs that are needed to new packs, and forgets the old packs.
@@ -204,6 +156,9 @@ func (r *Repository) moveBlobs(ctx context.Context, old []ID, needs func(kind, I
 	}
 	r.unindexed = slices.DeleteFunc(r.unindexed, func(p packContent) bool { return slices.Contains(old, p.ID) })
 
+	if !slices.ContainsFunc(old, func(id ID) bool { return len(moving[id]) > 0 }) {
+		return nil
+	}
 	w := r.NewWriter(ctx)
 	defer w.Close()
 	for _, id := range old {
@@ -262,9 +217,9 @@ func (w *Writer) copyBlobs(blobs []placed) error {
 	return nil
 }
 
-func (r *Repository) deletePacks(ctx context.Context, old []ID, guard Guard) error {
-	r.condemned = append(r.condemned, old...)
-	if len(r.condemned)+len(r.obsoleteIndexes()) == 0 {
+// deleteCondemned deletes the condemned packs, once no index file lists them.
+func (r *Repository) deleteCondemned(ctx context.Context, guard Guard) error {
+	if len(r.condemned)+len(r.obsoleteIndexes())+len(r.unindexed) == 0 {
 		return nil
 	}
 	if err := guard(r.condemned); err != nil {
@@ -273,6 +228,18 @@ func (r *Repository) deletePacks(ctx context.Context, old []ID, guard Guard) err
 	if err := r.rewriteIndex(ctx); err != nil {
 		return err
 	}
+	return r.removePacks(ctx)
+}
+
+// removeCondemned is deleteCondemned for a storage that has no room for an index file.
+func (r *Repository) removeCondemned(ctx context.Context, guard Guard) error {
+	if err := guard(r.condemned); err != nil {
+		return err
+	}
+	return r.removePacks(ctx)
+}
+
+func (r *Repository) removePacks(ctx context.Context) error {
 	if err := r.removeAll(ctx, packsDir, r.condemned); err != nil {
 		return err
 	}

@@ -20,7 +20,8 @@ import (
 
 // Files is the storage of a repository. Names have slashes. It must be safe for concurrent use.
 type Files interface {
-	// Put stores a file durably. A file is never seen incomplete. Put must not keep data.
+	// Put stores a file durably. A file is never seen incomplete. Put must not keep data. If the storage is full, its
+	// error matches syscall.ENOSPC.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns a part of a file, which ends early if the file does, or with length 0 all of it. Its errors match
 	// fs.ErrNotExist and fs.ErrPermission. S3 reports the latter for a missing file unless all of a bucket may be listed.
@@ -30,6 +31,9 @@ type Files interface {
 	// Remove deletes a file, if it exists.
 	Remove(ctx context.Context, name string) error
 }
+
+// MaxFile limits what Files.Get returns, in bytes. A larger file counts as damaged.
+const MaxFile = 2 << 30
 
 const (
 	configName                                          = "config"
@@ -50,8 +54,6 @@ const maxRequests = 6
 type Repository struct {
 	// Reloads makes reads follow the chunks that another process moves. It must not be set if this one writes.
 	Reloads bool
-	// Listed are the tags of the snapshots that users can restore. Prune deletes no data unless it can read all their trees.
-	Listed []string
 	// MaxTree, if set, lowers the limit of a tree, in bytes.
 	MaxTree int
 
@@ -61,10 +63,12 @@ type Repository struct {
 	encoder  *zstd.Encoder
 	decoder  *zstd.Decoder
 	uploaded atomic.Int64
+	maxBatch int // if set, it lowers maxCondemned
 
 	mu sync.Mutex
 	index
-	trees treeCache
+	trees     treeCache
+	snapshots map[ID]Snapshot // those that have been read
 }
 
 // NewPassword returns a password for a new repository. Open accepts no other kind, because it does not stretch it.
@@ -73,6 +77,7 @@ func NewPassword() string { return rand.Text() + rand.Text() }
 // Open returns the repository in files, which need not exist yet. It makes no request.
 func Open(files Files, password string) *Repository {
 	r := &Repository{files: files, password: password, key: key(derive(password, "master key", len(key{})))}
+	r.snapshots = map[ID]Snapshot{}
 	// The options are valid. Without streams, neither has to be closed.
 	r.encoder, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
 		zstd.WithWindowSize(512<<10), zstd.WithEncoderConcurrency(workers()))
@@ -177,6 +182,10 @@ func (r *Repository) get(ctx context.Context, name string) ([]byte, error) {
 // list returns the sizes of the files in a directory. It ignores those whose names are no IDs.
 func (r *Repository) list(ctx context.Context, dir string) (map[ID]int64, error) {
 	files, err := r.files.List(ctx, dir)
+	return byID(files), err
+}
+
+func byID(files map[string]int64) map[ID]int64 {
 	sizes := map[ID]int64{}
 	for name, size := range files {
 		var id ID
@@ -184,7 +193,7 @@ func (r *Repository) list(ctx context.Context, dir string) (map[ID]int64, error)
 			sizes[id] = size
 		}
 	}
-	return sizes, err
+	return sizes
 }
 
 // compressedJSON is the first byte of a file whose remainder is JSON that zstd has compressed.
@@ -201,10 +210,15 @@ func (r *Repository) saveJSON(ctx context.Context, dir string, value any) (ID, e
 }
 
 func (r *Repository) loadJSON(ctx context.Context, dir string, id ID, into any) error {
-	text, err := r.get(ctx, nameOf(dir, id))
+	sealed, err := r.files.Get(ctx, nameOf(dir, id), 0, 0)
 	if err != nil {
 		return err
 	}
+	if Hash(sealed) != id {
+		return fmt.Errorf("%s: %w", nameOf(dir, id), ErrDamaged)
+	}
+
+	text, err := r.key.open(sealed)
 	if len(text) > 0 && text[0] == compressedJSON {
 		text, err = r.decoder.DecodeAll(text[1:], nil)
 	}

@@ -158,15 +158,37 @@ func (s *site) save(r *Repository, seeds ...int) error {
 	return err
 }
 
-func keepLast(count int) func([]Snapshot) []Snapshot {
-	return func(all []Snapshot) []Snapshot { return all[min(count, len(all)):] }
+// keepLast deletes the other snapshots and their data, and returns the remaining ones that lack some of theirs.
+func (s *site) keepLast(r *Repository, count int, guard Guard) (incomplete []Snapshot, _ error) {
+	all, err := r.Snapshots(s.Context())
+	if err != nil {
+		return nil, err
+	}
+	var needs Needs
+	for i, snapshot := range all {
+		if i < count && !snapshot.Corrupt {
+			needs.Others = append(needs.Others, snapshot.Tree)
+		} else if err := r.RemoveSnapshot(s.Context(), snapshot.ID); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.Prune(s.Context(), needs, guard); err != nil {
+		return nil, err
+	}
+
+	for i, tree := range needs.Others {
+		if lack, err := r.Lacks(s.Context(), tree); err != nil || lack != LacksNothing {
+			incomplete = append(incomplete, all[i])
+		}
+	}
+	return incomplete, nil
 }
 
 func (s *site) prune(r *Repository, keep int) []Snapshot {
 	s.Helper()
 	_, err := r.Repair(s.Context(), nil, s.guard)
 	s.must(err)
-	incomplete, err := r.Prune(s.Context(), keepLast(keep), s.guard)
+	incomplete, err := s.keepLast(r, keep, s.guard)
 	s.must(err)
 	return incomplete
 }
@@ -221,6 +243,9 @@ func TestSnapshotsSurviveKillsAndLateDeletions(t *testing.T) {
 				p.delayed = &delayed
 			}
 			r := s.openAs(p)
+			if p.delayed == nil { // one that stalls in a batch begins no other
+				r.maxBatch = rapid.IntRange(0, 2).Draw(t, "batch")
+			}
 			err := s.save(r, rapid.SliceOfN(rapid.IntRange(0, 9), 0, 8).Draw(t, "files")...)
 			for _, name := range late {
 				delete(s.files, name)
@@ -228,7 +253,7 @@ func TestSnapshotsSurviveKillsAndLateDeletions(t *testing.T) {
 
 			if err == nil {
 				var incomplete []Snapshot
-				incomplete, err = r.Prune(t.Context(), keepLast(rapid.IntRange(1, 2).Draw(t, "keep")), s.guard)
+				incomplete, err = s.keepLast(r, rapid.IntRange(1, 2).Draw(t, "keep"), s.guard)
 				if len(incomplete) > 0 {
 					t.Fatalf("%d snapshots are incomplete", len(incomplete))
 				}
@@ -287,18 +312,13 @@ func TestAnyDamageIsFoundAndHealedByTheNextBackup(t *testing.T) {
 
 			r := s.open()
 			s.must(r.Init(t.Context()))
-			damaged, err := r.Repair(t.Context(), r.Sample(ID{}, 1<<30), s.guard)
+			damaged, err := r.Repair(t.Context(), slices.Collect(maps.Keys(r.numbers)), s.guard)
 			if isPack := strings.HasPrefix(name, packsDir); err != nil || slices.Contains(damaged, name) != isPack {
 				t.Errorf("%s %s: got the damage %v, %v", name, how, damaged, err)
 			}
 			s.must(s.save(r, 1, 2, 3))
 
-			if _, err := r.Prune(t.Context(), keepLast(9), s.guard); strings.HasPrefix(name, snapshotsDir) && damage != nil {
-				if !errors.Is(err, ErrDamaged) {
-					t.Errorf("%s %s: a prune returns %v, want it to be rejected", name, how, err)
-				}
-				continue
-			}
+			s.prune(r, 9)
 			if err := s.read(s.open()); err != nil {
 				t.Errorf("%s %s: %v", name, how, err)
 			}
@@ -357,19 +377,55 @@ func TestDuplicateStaysUnlessTheOtherCopyIsIntact(t *testing.T) {
 	}
 }
 
-func TestSamplesGoThroughAllPacks(t *testing.T) {
+func TestAPruneDeletesMorePacksThanItsGuardRecords(t *testing.T) {
 	s := newSite(t)
-	for i := range 3 {
+	for i := range 5 {
 		s.must(s.save(s.open(), i))
 	}
-	r, seen := s.open(), map[ID]bool{}
-	var last ID
-	for range 7 {
-		last = r.Sample(last, 1)[0]
-		seen[last] = true
+	r := s.open()
+	r.maxBatch = 3
+	_, err := s.keepLast(r, 1, func(condemned []ID) error {
+		if len(condemned) > r.maxBatch {
+			t.Errorf("the guard records %d packs, want at most %d", len(condemned), r.maxBatch)
+		}
+		return s.guard(condemned)
+	})
+	if packs := s.names(packsDir); errors.Join(err, s.read(s.open())) != nil || len(packs) != 2 {
+		t.Errorf("got %v and the packs %v, want the two of the last snapshot", err, packs)
 	}
-	if len(seen) != 6 {
-		t.Errorf("the samples had %d packs, want all 6", len(seen))
+}
+
+// unreliable is Files whose packs are read as a function says.
+type unreliable struct {
+	Files
+	read func() ([]byte, error)
+}
+
+func (u unreliable) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	if strings.HasPrefix(name, packsDir) {
+		return u.read()
+	}
+	return u.Files.Get(ctx, name, offset, length)
+}
+
+func TestAPackThatOnlySeemsLostOrEmptyStays(t *testing.T) {
+	for _, response := range []error{fs.ErrNotExist, nil} {
+		s := newSite(t)
+		s.must(s.save(s.open(), 1))
+		r := Open(unreliable{&process{memory: s.memory, changes: -1}, func() ([]byte, error) { return nil, response }}, password)
+		s.must(r.LoadIndex(t.Context(), nil))
+		_, _ = r.Repair(t.Context(), slices.Collect(maps.Keys(r.numbers)), s.guard) // it may fail
+		if err := s.read(s.open()); err != nil {
+			t.Errorf("after the response %v: %v", response, err)
+		}
+	}
+}
+
+func TestTheEmptyTreesOfResticAreRead(t *testing.T) {
+	for text, want := range map[string]error{`{"nodes":null}`: nil, `{"nodes":[]}`: nil, `{"nodes":3}`: ErrDamaged, `[]`: ErrDamaged} {
+		if err := readNodes(strings.NewReader(text), func(*references) error { return errKilled }); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", text, err, want)
+		}
 	}
 }
 
@@ -410,7 +466,7 @@ func TestReplacedWriterDeletesNoData(t *testing.T) {
 	s := newSite(t)
 	s.must(s.save(s.open(), 1))
 	before := s.names(packsDir)
-	_, err := s.open().Prune(t.Context(), keepLast(0), func([]ID) error { return errKilled })
+	_, err := s.keepLast(s.open(), 0, func([]ID) error { return errKilled })
 	if !errors.Is(err, errKilled) || !slices.Equal(before, s.names(packsDir)) {
 		t.Errorf("got %v and the packs %v, want the guard's error and %v", err, s.names(packsDir), before)
 	}

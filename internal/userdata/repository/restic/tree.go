@@ -227,20 +227,28 @@ func readEntries[T any](ctx context.Context, r *Repository, id ID, visit func(*T
 	return readNodes(text, visit)
 }
 
+var errUnknownFormat = fmt.Errorf("%w: a tree has an unknown format", ErrDamaged)
+
 // readNodes passes the same variable to each call of visit.
 func readNodes[T any](text io.Reader, visit func(*T) error) error {
 	decoder := jsontext.NewDecoder(text, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
-	for _, want := range []string{"{", "nodes", "["} {
+	for _, want := range []string{"{", "nodes"} {
 		if token, err := decoder.ReadToken(); err != nil || token.String() != want {
-			return errors.New("a tree has an unknown format")
+			return errUnknownFormat
 		}
+	}
+	if decoder.PeekKind() == 'n' { // restic's repair replaces a lost directory by {"nodes":null}
+		return nil
+	}
+	if token, err := decoder.ReadToken(); err != nil || token.Kind() != '[' {
+		return errUnknownFormat
 	}
 
 	var entry, zero T
 	for decoder.PeekKind() != ']' {
 		entry = zero
 		if err := jsonv2.UnmarshalDecode(decoder, &entry); err != nil {
-			return fmt.Errorf("a tree has an unknown format: %w", err)
+			return fmt.Errorf("%w: %w", errUnknownFormat, err)
 		}
 		if err := visit(&entry); err != nil {
 			return err

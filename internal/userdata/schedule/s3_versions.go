@@ -9,19 +9,6 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// policy returns those of the backups, which are sorted by lastFirst, that have expired.
-type policy func(all []Object) []Object
-
-// prune deletes the expired backups. A bucket with versions only hides them.
-func (s *Store) prune(ctx context.Context, expired policy) error {
-	all, err := s.List(ctx)
-	for _, old := range expired(all) {
-		removeErr := s.remove(ctx, old) // one that is locked must not keep the others
-		err = cmp.Or(err, removeErr)
-	}
-	return err
-}
-
 // pruneVersions frees the space of the expired backups in a bucket with versions. A backup that someone else has hidden
 // stays until it expires too, because versions exist to undo that.
 func (s *s3) pruneVersions(ctx context.Context, expired policy) error {
@@ -103,7 +90,8 @@ func (s *s3) removeVersions(ctx context.Context, name string, versions ...string
 		err := s.retry(ctx, func() error {
 			return s.client.RemoveObject(ctx, s.place.Name, s.key(name), minio.RemoveObjectOptions{VersionID: version})
 		})
-		if err != nil {
+		code := minio.ToErrorResponse(err).Code
+		if isGone := code == minio.NoSuchKey || code == minio.NoSuchVersion; err != nil && !isGone { // Google reports those
 			return s.failed("delete "+name+" from", err)
 		}
 	}
