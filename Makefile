@@ -197,8 +197,8 @@ bin/kind/%/kind: | setup
 # AGAINST=file compares with another release's binary in alternating runs and reports regressions; run it before each release, against the previous one.
 # ONLY=network compares services with those of kube-proxy.
 bench: setup bin/proa-image.tar ## run the benchmarks; ONLY=pods,memory selects some
-	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip dockerd restic rsync sshd sqlite3 $(if $(findstring tools,$(or $(ONLY),$(if $(AGAINST),,tools))),helm kubernetes) $(if $(findstring scale,$(ONLY)),etcd-server) $(if $(findstring network,$(ONLY))$(findstring scale,$(ONLY)),kubernetes,$(if $(AGAINST),,$(findstring kubernetes,$(or $(ONLY),kubernetes))))
-	go run ./test/cmd/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST)) $(if $(PAIRS),-pairs $(PAIRS))
+	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip dockerd current-restic rsync sshd sqlite3 $(if $(findstring tools,$(or $(ONLY),$(if $(AGAINST),,tools))),helm kubernetes) $(if $(findstring scale,$(ONLY)),etcd-server) $(if $(findstring network,$(ONLY))$(findstring scale,$(ONLY)),kubernetes,$(if $(AGAINST),,$(findstring kubernetes,$(or $(ONLY),kubernetes))))
+	PATH=$(CURDIR)/bin/restic/bin:$$PATH go run ./test/cmd/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST)) $(if $(PAIRS),-pairs $(PAIRS))
 
 generate: ## regenerate the generated files
 	go generate ./...
