@@ -24,8 +24,8 @@ import (
 // reportTimeout limits the wait for the API server to receive the statuses of the pods that StopPods has ended.
 const reportTimeout = 5 * time.Second
 
-// StopPods ends Run for good, and then stops the node's pods. The API learns only of those that have ended as a result,
-// such as the pods of Jobs. The others keep their endpoints, and start again with the next agent.
+// StopPods ends Run for good, and then stops the node's pods. It reports only those that have ended as a result,
+// such as the pods of Jobs. The others start again with the next agent; package withdraw deals with their endpoints.
 func (a *Agent) StopPods(ctx context.Context, o podstop.Options) error {
 	a.halt()
 	a.active.Lock()

@@ -34,6 +34,7 @@ func TestAServiceUsesItsEndpointsWithTheBestStanding(t *testing.T) {
 	zone := func(name string) *discovery.EndpointHints {
 		return &discovery.EndpointHints{ForZones: []discovery.ForZone{{Name: name}}}
 	}
+	hint := func(first, second *discovery.Endpoint) { first.Hints, second.Hints = zone("far"), zone("near") }
 	terminate := func(first, _ *discovery.Endpoint) {
 		first.Conditions = discovery.EndpointConditions{Ready: new(false), Terminating: new(true)}
 	}
@@ -50,7 +51,7 @@ func TestAServiceUsesItsEndpointsWithTheBestStanding(t *testing.T) {
 		"the other terminates":  {[]string{good, silent}, terminate, "10.42.0.1"},
 		"ready, but recovering": {[]string{good, recovering}, terminate, "10.42.1.1"},
 		"without node names":    {[]string{good, silent}, func(a, b *discovery.Endpoint) { a.NodeName, b.NodeName = nil, nil }, "10.42.0.1"},
-		"the zone is silent":    {[]string{good, silent}, func(a, b *discovery.Endpoint) { a.Hints, b.Hints = zone("far"), zone("near") }, "10.42.0.1"},
+		"the zone is silent":    {[]string{good, silent}, hint, "10.42.0.1"},
 	} {
 		all := slicesFor(c.endpoints)
 		if c.change != nil {

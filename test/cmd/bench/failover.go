@@ -20,9 +20,9 @@ import (
 	"github.com/proa-project/proa/test/lib/suite"
 )
 
-const failoverMethod = `Three servers are network namespaces, each with one pod of a Service. A client sends 20 requests a second to the node
-port of one, and the leader loses power. The outage ends with the last request that fails or takes a second. The idle server has
-simulated nodes without heartbeats, and its own kernel answers its probes in their place.`
+const failoverMethod = `Three servers are network namespaces, each with one pod of a Service. A client sends 20 requests a second
+to the node port of one, and the leader loses power. The outage ends with the last request that fails or takes a second. The idle
+server has simulated nodes without heartbeats, and its own kernel answers its probes in their place.`
 
 // failover compares this release with the previous one.
 func failover(ctx context.Context, _ *bench, o options) ([]Result, error) {

@@ -54,14 +54,16 @@ func TestOnlyTrafficLeavesAnUnpluggedHost(t *testing.T) {
 			others := s.others(victim)
 			api, observer := s.api(others[0]), others[len(others)-1]
 			s.apply(fmt.Sprintf(database, victim.Name, others[0].Name))
-			s.awaitEndpoints(api, site.CommandTimeout, map[string]string{"web": "m1 m2 m3 m4", "primary": victim.Name, "db": sorted(victim, others[0])})
+			want := map[string]string{"web": "m1 m2 m3 m4", "primary": victim.Name, "db": sorted(victim, others[0])}
+			s.awaitEndpoints(api, site.CommandTimeout, want)
 			s.serviceClients(victim)
 			toPrimary := s.dial(observer, s.clusterIP("primary")+":8080")
 			toAPI := s.connectToAPI(observer)
 
 			began := time.Now()
 			s.Check(victim.Drop(100, 100))
-			s.awaitEndpoints(api, endpointLimit, map[string]string{"web": sorted(others...), "primary": victim.Name, "db": sorted(victim, others[0])})
+			want["web"] = sorted(others...)
+			s.awaitEndpoints(api, endpointLimit, want)
 			s.Note("EndpointSlices have followed after %.2f s; load %s", time.Since(began).Seconds(), load())
 
 			if resets := countResets(toAPI); victim.Server != (resets > 0) || resets == len(toAPI) {

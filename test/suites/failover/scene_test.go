@@ -35,6 +35,9 @@ func (s *scene) create(upFlags ...string) {
 	s.apply(requests.Workload)
 	s.Must(s.Servers[0], "kubectl wait daemonset/web --for=jsonpath={.status.numberReady}=4 --timeout=3m")
 	s.AwaitOutput(s.Servers[0], "proa status", "1 may fail")
+	if verdicts := s.verdicts(); len(verdicts) > 0 {
+		s.Errorf("hosts were taken for dead while they joined:\n%s", strings.Join(verdicts, ""))
+	}
 }
 
 func (s *scene) apply(manifest string) {
