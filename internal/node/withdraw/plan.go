@@ -34,7 +34,10 @@ func survey(
 		key := types.NamespacedName{Namespace: slice.Namespace, Name: slice.Labels[discovery.LabelServiceName]}
 		for _, e := range slice.Endpoints {
 			switch node := ptr.Deref(e.NodeName, ""); {
-			case e.TargetRef == nil || !ptr.Deref(e.Conditions.Ready, true):
+			case e.TargetRef == nil:
+			case node != self && nodes[node].Standing == standing.Recovering: // as in a rolling reboot; its pod will be put back
+				hasOthers[key] = true
+			case !ptr.Deref(e.Conditions.Ready, true):
 			case node == self:
 				own[key] = append(own[key], e)
 			case nodes[node].Standing < standing.Stopping:

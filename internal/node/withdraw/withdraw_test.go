@@ -16,13 +16,14 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/fake"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/kube/standing"
 )
 
 const controllerDelay = time.Second
 
 // situation is a cluster of the nodes "self" and "other", with a pod on each.
 type situation struct {
-	otherIsLocal, otherIsSilent, onlyReplica, noAPI, noController bool
+	otherIsLocal, otherIsSilent, otherRecovers, onlyReplica, noAPI, noController bool
 }
 
 func cacheOf(objects ...any) cache.Indexer {
@@ -39,6 +40,10 @@ func (s situation) config() Config {
 	other := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Status: ready}
 	if s.otherIsLocal {
 		other.Labels = map[string]string{nodemeta.LocalNode: "true"}
+	}
+	if s.otherRecovers {
+		self.Labels = map[string]string{nodemeta.ControlPlaneRole: ""}
+		self.Annotations = map[string]string{standing.ReportAnnotation: "other=recovering"}
 	}
 
 	meta := metav1.ObjectMeta{Namespace: "d", Name: "web", Labels: map[string]string{discovery.LabelServiceName: "web"}}
@@ -75,12 +80,13 @@ func TestAStopWaitsOnlyForTrafficThatCanMove(t *testing.T) {
 		wait     time.Duration
 		reported bool
 	}{
-		{}:                    {controllerDelay + settleTime, true},
-		{noController: true}:  {controllerTimeout + settleTime, true},
-		{noAPI: true}:         {apiTimeout, false},
-		{onlyReplica: true}:   {0, true},
-		{otherIsSilent: true}: {0, false},
-		{otherIsLocal: true}:  {0, false},
+		{}:                                       {controllerDelay + settleTime, true},
+		{noController: true}:                     {controllerTimeout + settleTime, true},
+		{noAPI: true}:                            {apiTimeout, false},
+		{onlyReplica: true}:                      {0, true},
+		{onlyReplica: true, otherRecovers: true}: {controllerDelay + settleTime, true},
+		{otherIsSilent: true}:                    {0, false},
+		{otherIsLocal: true}:                     {0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := s.config()
