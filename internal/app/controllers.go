@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/cluster/server/safemode"
+	"github.com/proa-project/proa/internal/controlplane/addons"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/core/podspec"
 	"github.com/proa-project/proa/internal/controlplane/controllers"
 	"github.com/proa-project/proa/internal/controlplane/controllers/nodes"
@@ -93,6 +94,13 @@ func (s *system) startControllers(ctx context.Context, shared informer.Factory, 
 			return err
 		}
 		components.Go(func() error { return nodes.RunGVisorClass(ctx, client, shared, s.log) })
+	}
+	if s.role != RoleAPIOnly {
+		client, err := kubernetes.NewForConfig(s.controlPlane.api.get().LoopbackConfig())
+		if err != nil {
+			return err
+		}
+		s.safeMode.Go(ctx, components, safemode.Addons, addons.SpreadIngress(client, shared, s.log))
 	}
 	// The term ends when the group is empty, and --controllers may have selected no loop.
 	components.Go(func() error { <-ctx.Done(); return nil })

@@ -48,7 +48,11 @@ spec: {controller: traefik.io/ingress-controller}
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: traefik, namespace: proa-ingress}
+metadata:
+  name: traefik
+  namespace: proa-ingress
+  # A host with a replica keeps its clients' addresses. Unlike with externalTrafficPolicy Local, the others still serve.
+  annotations: {proa.dev/prefer-local-endpoints: "true"}
 spec:
   type: LoadBalancer
   selector: {app.kubernetes.io/name: traefik}
@@ -63,6 +67,7 @@ metadata:
   namespace: proa-ingress
   annotations:
     kubernetes.io/description: Add Traefik's options to args. proa reverts changes to the fields that it sets, such as command.
+    proa.dev/replica-per-server: "true"
 spec:
   selector:
     matchLabels: &labels {app.kubernetes.io/name: traefik}
@@ -70,6 +75,11 @@ spec:
     metadata: {labels: *labels}
     spec:
       serviceAccountName: traefik
+      affinity:
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            preference: {matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
