@@ -84,6 +84,9 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 	if err := s.openSettings(ctx, components, encryption, served.selection); err != nil {
 		return err
 	}
+	if keys, err = s.certifyFloatingIP(keys); err != nil {
+		return err
+	}
 	c := apiserver.Config{
 		API:                  served.API,
 		Etcd:                 s.controlPlane.etcd.get().Client(),

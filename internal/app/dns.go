@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/nodenames"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/floating"
 	"github.com/proa-project/proa/internal/sys/logfile"
 	"github.com/proa-project/proa/internal/sys/memory"
 )
@@ -32,7 +33,7 @@ func (s *system) guardDNS(ctx context.Context) {
 // IsStandby reports whether the arguments of this process are those of a DNS standby.
 func IsStandby(args []string) bool { return args[0] == standby.Name }
 
-// RunStandby serves a node's DNS while its server is down, and returns the exit code.
+// RunStandby serves a node's DNS and keeps its floating IP while its server is down, and returns the exit code.
 func RunStandby(args []string) int {
 	process, err := standby.Parse(args[1:])
 	if err != nil {
@@ -46,6 +47,7 @@ func RunStandby(args []string) int {
 	log := slog.New(slog.NewTextHandler(output, nil)).With("process", standby.Name)
 
 	err = process.Run(log, func(ctx context.Context, sockets *standby.Sockets) error {
+		go floating.RunStandby(ctx, process.Layout, log)
 		return serveStandby(ctx, process.Layout, sockets, log)
 	})
 	if err != nil {

@@ -60,6 +60,7 @@ func (s *system) startServices(ctx context.Context, clients *kubeclient.Set, com
 		ListenAddrs: s.config.ListenAddrs(s.cluster), NodeAddrs: s.hostName().lookup(s.node.lookupNode),
 		DNSSockets: s.dnsSockets(), GuardDNS: s.guardDNS,
 		MetricsElsewhere: s.metricsAddresses()[settings.ProxyMetrics].IsValid(), Replaced: s.config.Node.NoServiceProxy,
+		FloatingIP: s.floatingIP(),
 	}
 	if s.role == RoleAgent {
 		c.ServerPort = s.node.member.get().ServerPort()
@@ -105,6 +106,10 @@ func (s *system) hostAddrs(ctx context.Context) (m podnet.HostAddrs) {
 	}
 	if s.role.hasControlPlane() && s.cluster.Etcd == nil {
 		m.Own = membership.HostAddress(s.controlPlane.etcd.get(), m.Own)
+	}
+	// Even a single server publishes its own address then, so that agents do not depend on the floating one.
+	if loop := s.controlPlane.floating.get(); loop != nil && !m.Own.IsValid() {
+		m.Own = loop.Status().Own
 	}
 	m.Own = cmp.Or(s.config.NodeIP, m.Own)
 	return m

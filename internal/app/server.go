@@ -90,5 +90,8 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	if err := membership.FollowServers(ctx, clients.Informers, components, strconv.Itoa(s.cluster.APIPort), keep, s.log); err != nil {
 		return err
 	}
+	if err := s.startFloatingIP(ctx, components, clients.Informers); err != nil {
+		return err
+	}
 	return s.startNode(ctx, credentials.ServerNode{Set: s.controlPlane.credentials.get()}, clients, components)
 }

@@ -113,6 +113,7 @@ func (s *system) statusWithoutProblem() control.Status {
 		Drills:    s.drills.describe(),
 	}
 	s.addLocalhostStatus(&st)
+	st.FloatingIP = s.floatingStatus()
 	if k := s.node.kubelet.get(); k != nil {
 		st.Stalls = k.Agent.Stalls()
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler/leader"
 	"github.com/proa-project/proa/internal/diagnose/netcheck"
 	"github.com/proa-project/proa/internal/kube/hostdirs"
+	"github.com/proa-project/proa/internal/network/floating"
 	"github.com/proa-project/proa/internal/network/nodenet"
 	"github.com/proa-project/proa/internal/network/proxy/localhost"
 	"github.com/proa-project/proa/internal/node/execute"
@@ -87,6 +88,7 @@ type controlPlaneSlots struct {
 	addons      slot[addons.Directory]
 	elections   slot[membership.ElectionGroup]
 	api         slot[apiserver.Server]
+	floating    slot[floating.Loop] // nil without --floating-ip
 	localNodes  slot[localnode.Supervisor]
 	scheduler   leader.Scheduler
 	snapshots   snapshot.Health

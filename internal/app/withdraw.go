@@ -33,6 +33,9 @@ func (s *system) newWithdrawal(clients *kubeclient.Set, annotate func(key, value
 
 // withdraw moves the traffic away from this node before its pods stop.
 func (s *system) withdraw(ctx context.Context) {
+	if loop := s.controlPlane.floating.get(); loop != nil {
+		loop.HandOver(ctx)
+	}
 	if w := s.node.withdrawal.get(); w != nil {
 		w.Begin(ctx)
 	}
@@ -40,6 +43,9 @@ func (s *system) withdraw(ctx context.Context) {
 
 // cancelWithdrawal undoes withdraw.
 func (s *system) cancelWithdrawal() {
+	if loop := s.controlPlane.floating.get(); loop != nil {
+		loop.Resume()
+	}
 	if w := s.node.withdrawal.get(); w != nil {
 		w.Cancel()
 	}

@@ -28,6 +28,9 @@ func (h owner) Kubeconfig(ctx context.Context, opts command.KubeconfigOptions, _
 	if err != nil {
 		return err
 	}
+	if shared := floatingURL(ctx, l, own.Server); shared != "" && opts.Server == "" {
+		urls = slices.Insert(urls, 0, shared)
+	}
 	groups := opts.Groups
 	if opts.IsAdmin() && !slices.Contains(groups, pki.AdminGroup) {
 		groups = append(groups, pki.AdminGroup)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net/netip"
 	"os"
 	"strconv"
 	"sync"
@@ -67,6 +68,9 @@ func (h onHost) Server(ctx context.Context, opts command.ServerOptions, _ []stri
 	r.Config = server.Config
 	if isNew { // a mistake must not leave a cluster behind
 		err = checkStart(ctx, r.Config)
+	}
+	if isNew && err == nil && !startedByUp {
+		err = checkFloatingIP(ctx, netip.Addr{}, r.Config)
 	}
 	if err == nil {
 		err = h.runServer(ctx, r, server.Hooks, printsKubeconfig)

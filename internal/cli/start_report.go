@@ -44,6 +44,7 @@ func (s *nodeStart) reportAccess(ctx context.Context) error {
 	if s.PrintsKubeconfig() {
 		return nil
 	}
+	s.reportFloatingIP(ctx)
 	printIngress(ctx, s.out, s.progress, s.Config)
 	if cluster := config.PeekCluster(s.Layout); cluster.Server == "" && cluster.PublicLoadBalancers() { // perhaps without a flag
 		fmt.Fprintln(s.progress,

@@ -126,6 +126,7 @@ func describe(s control.Status, state string) [][2]string {
 		lines = [][2]string{{"runtime", s.CRISocket + " (" + state + ")"}}
 	}
 	lines = append(lines, [2]string{"servers", serversText(s)})
+	lines = append(lines, [2]string{"floating IP", floatingText(s.FloatingIP)})
 	lines = append(lines, [2]string{"localhost", localhostText(s.Localhost)})
 	lines = append(lines, exposureLines(s)...)
 	lines = append(lines, [2]string{"registry", s.Registry + s.RegistryProblem})

@@ -38,6 +38,9 @@ func (h owner) TokenCreate(ctx context.Context, opts command.TokenCreateOptions,
 		return err
 	}
 	if server == "" {
+		server = floatingURL(ctx, h.layout, config.Host)
+	}
+	if server == "" {
 		if server, err = userconfig.ExternalURL(h.layout, config.Host); err != nil {
 			return err
 		}

@@ -115,6 +115,9 @@ func (h onHost) addSaved(ctx context.Context, r request) (request, error) {
 		return r, err
 	}
 	before, _ := settings.Resolve(current.Only(settings.ClusterScope.Has)) // invalid settings schedule nothing
+	if err := checkFloatingIP(ctx, before.FloatingIP, r.Config); err != nil {
+		return r, err
+	}
 	return r, schedule.CheckSchedule(before.Backup, r.Backup)
 }
 

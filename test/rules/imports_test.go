@@ -143,7 +143,7 @@ var procedures = map[string]struct{ why, imports string }{
 	"cluster/operation/localnode": {"it joins, runs and removes agents on the server's host",
 		"controlplane/membership/join userdata"},
 	"cluster/server/cleanup": {"it removes what each component leaves behind",
-		`network/cni network/packetfilter network/podnet node
+		`network/cni network/floating network/packetfilter network/podnet node
 		runtime userdata userdata/restorer`},
 	"cluster/server/sockets": {"the keeper holds them",
 		"runtime"},

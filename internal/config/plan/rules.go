@@ -38,6 +38,9 @@ func rules(p Plan, s settings.Settings, f Facts) []rule {
 		{s.Bound().IsValid() && (p.Placement != Host || p.Lifetime == Ephemeral), "--bind-address applies to a persistent cluster " +
 			"that runs as root on the host: for others, use --isolated and --api-address"},
 		{s.Bound().IsValid() && p.Nodes > 1, BoundLocalNodes},
+		{s.FloatingIP.IsValid() && !p.CanFloat(), "--floating-ip applies to a persistent cluster that runs as root on the host, " +
+			"and not to an ephemeral, isolated, copied or rootless one, or one in a container"},
+		{s.FloatingIP.IsValid() && s.FloatingIP == s.NodeIP.Unmap(), "--node-ip must be the host's own address, not the --floating-ip"},
 		{len(s.RoutedInterfaces) > 0 && p.Placement != Host && p.Placement != Container, "--routed-interfaces: other hosts cannot " +
 			"route to an isolated, copied or rootless cluster: use a port mapping, such as --publish 0.0.0.0:8080:80"},
 		// A host could join under one of these names, and get a certificate for it from a server that lacks the name.
@@ -56,6 +59,9 @@ func rules(p Plan, s settings.Settings, f Facts) []rule {
 		{asRoot && !apiOnly && !f.Privileged, Unprivileged + ": use `docker run --privileged`, or `proa up --driver docker`"},
 	}
 }
+
+// CanFloat reports whether the cluster may put a floating IP on the host's network.
+func (p Plan) CanFloat() bool { return p.Placement == Host && p.Lifetime == Persistent }
 
 // BoundLocalNodes is why a server with --bind-address cannot have local nodes.
 const BoundLocalNodes = "local nodes cannot reach a server with --bind-address: use a cluster with --isolated for them"

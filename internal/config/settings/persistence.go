@@ -11,6 +11,9 @@ const ResetAll = "all"
 // VolumesDirKey is the name of the setting for the directory of new volumes.
 const VolumesDirKey = "volumes-dir"
 
+// FloatingIPKey is the name of the setting for the address that moves between the servers.
+const FloatingIPKey = "floating-ip"
+
 // FromStrictKey is the name of the setting that makes a copy need all of its template's pods.
 const FromStrictKey = "from-strict"
 

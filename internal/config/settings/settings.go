@@ -28,6 +28,7 @@ type Settings struct {
 	APINames       []string
 	BindAddress    netip.Addr
 	NodeIP         netip.Addr
+	FloatingIP     netip.Addr
 	LocalhostPorts bool
 	Network        Network
 	CNI            CNI

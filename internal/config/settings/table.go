@@ -173,6 +173,10 @@ func networkSettings(s *Settings) []Setting {
 		Help: `"public" to serve LoadBalancer Services at the hosts' addresses, or "private" for the cluster's own hosts only ` +
 			"(default: the previous value, or private)",
 	}, {
+		Name: FloatingIPKey, Scope: ClusterScope, value: one(&s.FloatingIP, floatingAddress), For: servers, Traits: Protected,
+		Change: Change{Note: "kubeconfigs keep the previous address"},
+		Help:   "unused address in the servers' subnet at which one of them serves the API and the public load balancers",
+	}, {
 		Name: "internal-ip", Scope: HostScope, value: one(&s.Network.InternalIP, oneOf("auto", "pod-cidr")),
 		Storage: Recorded, Record: in("Network.AutoInternalIP").keywords("auto", "pod-cidr"), Reset: "auto", Traits: Protected,
 		Help: `"pod-cidr" for the first address of the node's pod CIDR, or "auto" for the host's address with several hosts, ` +

@@ -69,6 +69,13 @@ var (
 		}
 		return a, err
 	}}
+	floatingAddress = typeOf[netip.Addr]{syntax: syntax{name: "ip"}, parse: func(text string) (netip.Addr, error) {
+		a, err := address.parse(text)
+		if err != nil || (a.IsValid() && (!a.IsGlobalUnicast() || a.Zone() != "")) {
+			err = fmt.Errorf("%.60q is not a single IP address that other hosts can reach, such as 192.0.2.100", text)
+		}
+		return a.Unmap(), err
+	}}
 	cidrs = typeOf[CIDRs]{syntax: syntax{name: "ranges", shape: joinedShape}, parse: ParseCIDRs}
 	mtu   = typeOf[string]{
 		syntax: syntax{name: "string", schema: fmt.Sprintf(`{"anyOf": [{"const": "auto"}, %s]}`, integer(minMTU, maxMTU).schema)},

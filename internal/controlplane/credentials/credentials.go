@@ -98,6 +98,14 @@ func (c *Set) Use(k pki.Keyring) error {
 	return c.issue(k)
 }
 
+// AddAddress issues new certificates that are also valid for an address. It must be called before they are served.
+func (c *Set) AddAddress(addr netip.Addr) error {
+	c.issuing.Lock()
+	defer c.issuing.Unlock()
+	c.addrs = append(c.addrs, addr.AsSlice())
+	return c.issue(c.Keyring())
+}
+
 func (c *Set) reissue() error {
 	c.issuing.Lock()
 	defer c.issuing.Unlock()

@@ -17,6 +17,8 @@ const (
 	HostAddresses = "proa.dev/host-addresses"
 	// MaxHostAddresses limits them, because each is added to the status of every such Service.
 	MaxHostAddresses = 16
+	// FloatingIP is the annotation with the floating IP, on the servers that can hold it.
+	FloatingIP = "proa.dev/floating-ip"
 	// KubeletPathsProblem is the annotation with the reason why a node lacks /var/lib/kubelet and /var/log/pods.
 	KubeletPathsProblem = "proa.dev/kubelet-paths-problem"
 )
@@ -52,9 +54,18 @@ func scopeOf(n *v1.Node) string {
 	return n.Annotations[LoadBalancers]
 }
 
-// SameExposure reports whether PublicLoadBalancers and HostAddressesOf treat two versions of a Node alike.
+// SameExposure reports whether PublicLoadBalancers, HostAddressesOf and FloatingIPOf treat two versions of a Node alike.
 func SameExposure(a, b *v1.Node) bool {
-	return scopeOf(a) == scopeOf(b) && a.Annotations[HostAddresses] == b.Annotations[HostAddresses]
+	sameAddresses := a.Annotations[HostAddresses] == b.Annotations[HostAddresses] && FloatingIPOf(a) == FloatingIPOf(b)
+	return sameAddresses && scopeOf(a) == scopeOf(b)
+}
+
+// FloatingIPOf returns the floating IP that a server can hold, or the zero value.
+func FloatingIPOf(n *v1.Node) (addr netip.Addr) {
+	if _, isServer := n.Labels[ControlPlaneRole]; isServer {
+		addr, _ = netip.ParseAddr(n.Annotations[FloatingIP])
+	}
+	return addr
 }
 
 // JoinAddresses returns the value of an annotation that lists addresses, such as HostAddresses.

@@ -53,7 +53,7 @@ func (n *Network) readLinkAddresses() ([]linkAddress, error) {
 		return nil, nil
 	}
 	addrs, err := linkAddresses()
-	return slices.DeleteFunc(addrs, func(a linkAddress) bool { return n.inCluster(a.Addr) }), err
+	return slices.DeleteFunc(addrs, func(a linkAddress) bool { return n.inCluster(a.Addr) || a.Addr == n.floatingIP }), err
 }
 
 // linkAddresses is like readLinkAddresses, for the calling thread's network namespace and no particular cluster.

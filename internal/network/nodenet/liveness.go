@@ -35,6 +35,12 @@ const (
 // Liveness returns the monitor that tells which other nodes respond.
 func (n *Network) Liveness() *liveness.Monitor { return n.liveness }
 
+// CutOff reports whether this node has lost all other hosts.
+func (n *Network) CutOff() bool {
+	view, _ := n.liveness.View()
+	return view.CutOff
+}
+
 // standingFollower gives the liveness monitor its peers, and passes its findings to the proxy and to this node's Node.
 type standingFollower struct {
 	*Network

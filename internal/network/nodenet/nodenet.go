@@ -86,6 +86,7 @@ type Network struct {
 	liveness *liveness.Monitor
 
 	hostAddresses []netip.Addr // at startup
+	floatingIP    netip.Addr   // StartServices sets it
 	links         podnet.Links // as the pod network has them
 	tunnelOnly    atomic.Bool  // the latest result of needsTunnel
 

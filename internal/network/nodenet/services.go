@@ -27,6 +27,8 @@ type ServicesConfig struct {
 	Localhost          *localhost.Forwarder // serves LoadBalancer ports on localhost; may be nil
 	ServeStatus        bool                 // whether to serve kube-proxy's status endpoints
 	ListenAddrs        []netip.Addr         // of node ports and health checks; nil means all
+	// FloatingIP is set on the servers of a cluster that has one. It never counts as an address of the host.
+	FloatingIP netip.Addr
 	// MetricsElsewhere and Replaced are those of proxy.Config.
 	MetricsElsewhere, Replaced bool
 	// NodeAddrs resolves the names of nodes for pods. It may be nil.
@@ -38,12 +40,13 @@ type ServicesConfig struct {
 
 // StartServices starts the service proxy and the DNS server on this node, and creates the NetworkPolicy controller.
 func (n *Network) StartServices(ctx context.Context, components *errgroup.Group, clients *kubeclient.Set, c ServicesConfig) (err error) {
+	n.floatingIP = c.FloatingIP
 	n.proxy, err = proxy.New(proxy.Config{
 		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Pods: n.cfg.Cluster.Ranges.Pods(), Services: n.cfg.Cluster.Ranges.Services(),
 		ReservedPorts: n.cfg.ReservedPorts, APIServers: n.remoteAPIServers(ctx, c.ServerPort), Etcd: n.externalEtcd(ctx),
 		HostAnnotation: nodemeta.MachineAddress, Public: n.cfg.Cluster.PublicLoadBalancers(),
 		Server: !n.cfg.Agent, Mapped: n.mappedPorts(), ListenAddrs: c.ListenAddrs,
-		MetricsElsewhere: c.MetricsElsewhere, Replaced: c.Replaced,
+		MetricsElsewhere: c.MetricsElsewhere, Replaced: c.Replaced, Floating: c.FloatingIP, CutOff: n.CutOff,
 		Rejects: n.logRules(), Localhost: c.Localhost, Filter: n.Filter, Informers: clients.Informers, Recorder: clients.Recorder("kube-proxy", n.cfg.Cluster.Node), Log: n.cfg.Log,
 	})
 	if err != nil {

@@ -111,6 +111,8 @@ type Node struct {
 	// Public is set if the built-in load balancers are also reached at HostAddresses.
 	Public        bool
 	HostAddresses []netip.Addr
+	// Floating is the floating IP on a server, whether or not it holds that now.
+	Floating netip.Addr
 	// Mapped are the ports that a port mapping publishes at HostAddresses, whatever serves them.
 	Mapped map[ProtocolPort]bool
 	// Rivals are the claims of pods and host processes to the ports of the Service. Its load balancer yields to them.
@@ -254,7 +256,7 @@ func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
 		inside.Pool = local.Name
 	}
 	outside := Action{Pool: cluster.Name, Masquerade: true}
-	if c.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
+	if c.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal || c.prefersThisNode(found) {
 		outside = Action{Pool: local.Name, InternalPool: cluster.Name}
 	}
 	frontends := c.external(p, withFallback(outside, exist))
@@ -325,6 +327,7 @@ func (c *compiler) external(p *v1.ServicePort, f Action) map[Frontend]Action {
 	f.Firewall, f.Published = c.firewall, c.node.Public
 	for _, ip := range c.balancers {
 		switch at := c.frontend(OneAddress, ip, p, p.Port); {
+		case ip == c.node.Floating && usesNodeAddresses(c.service):
 		case c.isPrivateElsewhere(at):
 			frontends[at] = viaAnyNode(f)
 		case !c.isNodeAddress(ip):
@@ -334,6 +337,12 @@ func (c *compiler) external(p *v1.ServicePort, f Action) map[Frontend]Action {
 				add(nodemeta.LoadBalancer, c.frontend(LoadBalancerPort, own, p, p.Port))
 			}
 		}
+	}
+
+	// The floating IP does not follow the endpoints, so its holder must serve it with any traffic policy.
+	if c.servesFloatingIP() {
+		f = viaAnyNode(f)
+		add(nodemeta.LoadBalancer, c.frontend(LoadBalancerPort, c.node.Floating, p, p.Port))
 	}
 	return frontends
 }
@@ -353,7 +362,7 @@ func (c *compiler) claim(kind nodemeta.PortKind, at Frontend) bool {
 	claim := portowner.Claim{
 		Kind: kind, Namespace: c.service.Namespace, Name: c.service.Name, Created: c.service.CreationTimestamp.Unix(),
 		Addr: at.Addr, Protocol: at.Protocol, Port: at.Port,
-		Remote: at.Kind == OneAddress && !isOwn(c.node.Addresses) && !isOwn(c.node.InternalIPs) && !isOwn(c.node.HostAddresses),
+		Remote: at.Kind == OneAddress && !isOwn(c.node.Addresses) && !isOwn(c.node.InternalIPs) && !c.node.isHostAddress(at.Addr),
 	}
 	c.Claims = append(c.Claims, claim)
 	_, lost := portowner.Owner(c.node.Rivals[portOf(claim)], claim)
@@ -441,7 +450,7 @@ func usesNodeAddresses(s *v1.Service) bool {
 // are trusted. Any other address was copied from another Node's status, and a malicious node could list an arbitrary
 // address there to hijack traffic. The proxy does not DNAT untrusted addresses.
 func (n Node) cannotVerify(a netip.Addr) bool {
-	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a)
+	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a) && a != n.Floating
 }
 
 // addressesIn parses the addresses that are of the compiler's family.

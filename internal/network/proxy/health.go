@@ -16,22 +16,24 @@ import (
 // healthServers serve each Service's healthCheckNodePort, which tells external load balancers whether this node has
 // endpoints. A port that is in use is retried on the next change.
 type healthServers struct {
-	addrs []netip.Addr // nil means all
-	log   *slog.Logger
+	addrs  []netip.Addr // nil means all
+	cutOff func() bool
+	log    *slog.Logger
 
 	mu      sync.Mutex
 	servers map[uint16]*healthServer
 }
 
 type healthServer struct {
-	close func()
+	close  func()
+	cutOff func() bool
 
 	mu    sync.Mutex
 	check HealthCheck
 }
 
-func newHealthServers(addrs []netip.Addr, log *slog.Logger) *healthServers {
-	return &healthServers{addrs: addrs, log: log, servers: map[uint16]*healthServer{}}
+func newHealthServers(addrs []netip.Addr, cutOff func() bool, log *slog.Logger) *healthServers {
+	return &healthServers{addrs: addrs, cutOff: cutOff, log: log, servers: map[uint16]*healthServer{}}
 }
 
 // sync starts and stops servers to match the desired health checks, which are keyed by port.
@@ -49,7 +51,7 @@ func (h *healthServers) sync(want map[uint16]HealthCheck) {
 			s.set(check)
 			continue
 		}
-		s, err := serveHealth(h.addrs, check)
+		s, err := h.serve(check)
 		if err != nil {
 			h.log.Warn("Failed to serve a service's health check port", "service", check.Namespace+"/"+check.Name, "err", err)
 			continue
@@ -60,10 +62,10 @@ func (h *healthServers) sync(want map[uint16]HealthCheck) {
 
 func (h *healthServers) close() { h.sync(nil) }
 
-func serveHealth(addrs []netip.Addr, check HealthCheck) (*healthServer, error) {
-	s := &healthServer{check: check}
+func (h *healthServers) serve(check HealthCheck) (*healthServer, error) {
+	s := &healthServer{check: check, cutOff: h.cutOff}
 	var err error
-	s.close, err = serve(addrs, int(check.Port), s)
+	s.close, err = serve(h.addrs, int(check.Port), s)
 	return s, err
 }
 
@@ -103,12 +105,13 @@ func (s *healthServer) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("X-Load-Balancing-Endpoint-Weight", strconv.Itoa(check.LocalEndpoints))
-	if check.LocalEndpoints == 0 {
+	healthy := !s.cutOff()
+	if check.LocalEndpoints == 0 || !healthy {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"service":             map[string]string{"namespace": check.Namespace, "name": check.Name},
 		"localEndpoints":      check.LocalEndpoints,
-		"serviceProxyHealthy": true,
+		"serviceProxyHealthy": healthy,
 	})
 }

@@ -47,7 +47,7 @@ func (c *compiler) addHostSockets(p *v1.ServicePort, all endpoints, served map[F
 	if !standsIn || !isPublic || len(c.service.Spec.Selector) == 0 {
 		return
 	}
-	for _, addr := range c.inFamily(c.node.HostAddresses) {
+	for _, addr := range c.inFamily(c.node.withFloating()) {
 		at := c.frontend(LoadBalancerPort, addr, p, p.Port)
 		if _, hasRules := served[at]; !hasRules && c.node.checkExternal(at) == nil {
 			c.HostSockets = append(c.HostSockets, HostSocket{netip.AddrPortFrom(addr, at.Port), p.Protocol, true})

@@ -99,7 +99,7 @@ func (p Protected) isUnassigned(a netip.Addr) bool {
 
 // checkExternal is Protected.check, extended to the addresses of this node's host, which no Node needs to list.
 func (n Node) checkExternal(at Frontend) error {
-	if slices.Contains(n.HostAddresses, at.Addr) {
+	if n.isHostAddress(at.Addr) {
 		at.Kind = LoadBalancerPort
 	}
 	return n.Protected.check(at)

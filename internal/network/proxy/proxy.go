@@ -72,6 +72,10 @@ type Config struct {
 	Public bool
 	// Server is set on a server. If it is not Public, that holds even while its Node is out of date, as after a restore.
 	Server bool
+	// Floating is the value of Node.Floating.
+	Floating netip.Addr
+	// CutOff, if set, reports whether the node reaches no other host. Its health checks then fail.
+	CutOff func() bool
 	// ListenAddrs are the addresses of node ports and health checks; nil means all.
 	ListenAddrs []netip.Addr
 	// MetricsElsewhere is set if the caller serves MetricsHandler, instead of ServeStatus.
@@ -153,7 +157,7 @@ func New(config Config) (*Proxy, error) {
 	}
 	p := &Proxy{
 		config: config, services: informer.Services(config.Informers).Lister(), nodes: informer.Nodes(config.Informers).Lister(), slices: endpoints.GetIndexer(),
-		health:  newHealthServers(config.ListenAddrs, config.Log),
+		health:  newHealthServers(config.ListenAddrs, config.isCutOff, config.Log),
 		changed: make(chan struct{}, 1), changedServices: map[string]bool{}, allChanged: true, hostsChanged: true,
 		public: config.Public, exposed: map[string][]Exposure{}, published: map[string][]HostSocket{},
 		rejections: map[string]string{}, panicked: map[string]bool{}, notOnLocalhost: map[string]bool{},
@@ -359,6 +363,7 @@ func (p *Proxy) takeChanged() (keys []string, err error) {
 	node.HostAddresses = p.hostAddresses
 	node.Standings = p.standings
 	node.accused = p.accused
+	node.Floating = p.config.Floating
 	p.mu.Unlock()
 	if changes := standing.Changes(p.node.Standings, node.Standings); len(changes) > 0 {
 		p.resets.due = true

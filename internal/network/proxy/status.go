@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/standing"
 )
 
 // kube-proxy's default ports. Load balancers probe the first; monitoring and tests read the second.
@@ -89,10 +91,19 @@ func (p *Proxy) Problem() error {
 	return nil
 }
 
+func (c Config) isCutOff() bool { return c.CutOff != nil && c.CutOff() }
+
 // eligible reports whether load balancers should send new connections to this node.
 func (p *Proxy) eligible() bool {
+	if p.config.isCutOff() {
+		return false
+	}
 	node, err := p.nodes.Get(p.config.Node)
-	return err != nil || node.DeletionTimestamp == nil && !slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == removalTaint })
+	if err != nil {
+		return true
+	}
+	isRemoved := slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == removalTaint })
+	return node.DeletionTimestamp == nil && !isRemoved && !standing.IsStopping(node)
 }
 
 // writeHealth responds in kube-proxy's format.

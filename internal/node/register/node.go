@@ -218,7 +218,7 @@ func Merge(existing, desired *v1.Node, now time.Time) *v1.Node {
 	out := existing.DeepCopy()
 	out.Labels = labels.Merge(out.Labels, desired.Labels)
 	out.Annotations = labels.Merge(out.Annotations, desired.Annotations)
-	for _, transient := range []string{nodemeta.KubeletPathsProblem, standing.ReportAnnotation, standing.StopAnnotation} {
+	for _, transient := range []string{nodemeta.KubeletPathsProblem, nodemeta.FloatingIP, standing.ReportAnnotation, standing.StopAnnotation} {
 		if desired.Annotations[transient] == "" {
 			delete(out.Annotations, transient)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/cni/chain"
+	"github.com/proa-project/proa/internal/network/floating"
 	"github.com/proa-project/proa/internal/network/packetfilter"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/cgroup"
@@ -43,6 +45,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	defer unlock()
 	thawPods(l)
+	floating.HandOver(ctx, l)
 	var nodes errgroup.Group // concurrently, so that the grace periods do not add up
 	for _, node := range host.LocalNodes(l) {
 		nodes.Go(func() error { return Run(ctx, node, false) })
@@ -74,6 +77,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 		unmountData(l),
 		enclave.Remove(l),
 		unmountBelow(l.Run, 1),
+		floating.Remove(l, netip.Addr{}),
 		podnet.Remove(l.ID),
 		packetfilter.Remove(l.ID),
 	)

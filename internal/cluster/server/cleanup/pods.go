@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/host"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/floating"
 	"github.com/proa-project/proa/internal/node"
 	nodecri "github.com/proa-project/proa/internal/node/cri"
 	"github.com/proa-project/proa/internal/node/podstop"
@@ -31,6 +32,7 @@ func StopPods(ctx context.Context, l layout.Layout, wait control.PodWait) error 
 	}
 	defer unlock()
 	thawPods(l)
+	floating.HandOver(ctx, l)
 
 	var nodes errgroup.Group
 	for _, local := range host.LocalNodes(l) {

@@ -82,6 +82,8 @@ type Status struct {
 	// NotOnLocalhost maps a Service (namespace/name) to the reason why one of its ports is not served on localhost.
 	NotOnLocalhost map[string]string `json:"notOnLocalhost,omitempty"`
 
+	FloatingIP *FloatingIP `json:"floatingIP,omitempty"` // only on a server with --floating-ip
+
 	LoadBalancers string `json:"loadBalancers,omitempty"` // "private" or "public"
 	HostFirewalls string `json:"hostFirewalls,omitempty"` // "untouched", if proa adds no rules to them
 	// RoutedInterfaces are the interfaces from which other hosts can reach pods and Services at their own addresses.
@@ -92,6 +94,13 @@ type Status struct {
 	Metrics []string `json:"metrics,omitempty"`
 	// ExposureWarning explains why Exposed may be incomplete, or why LoadBalancers differs from this server's setting.
 	ExposureWarning string `json:"exposureWarning,omitempty"`
+}
+
+// FloatingIP is what a server knows about the floating IP.
+type FloatingIP struct {
+	Address string `json:"address"`
+	Holder  string `json:"holder,omitempty"`  // the name of a server, or the MAC address of another machine
+	Problem string `json:"problem,omitempty"` // why this server cannot take the address
 }
 
 // Usable reports whether the node has started and can serve clients.

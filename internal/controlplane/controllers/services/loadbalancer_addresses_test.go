@@ -2,6 +2,7 @@ package services
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -50,5 +51,28 @@ func TestPrivateLoadBalancerAvoidsAnInternalIPOfTheHost(t *testing.T) {
 	n.Annotations, n.Spec.PodCIDRs = map[string]string{nodemeta.InternalIP: nodemeta.InternalIPAuto}, []string{"10.42.4.0/24"}
 	if got := fmt.Sprint(assignable(loadBalancerService("s", 0, 80), []*v1.Node{n}, false)); got != "[10.42.4.1]" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestOnlyAReadyServerAddsAFloatingIP(t *testing.T) {
+	announcing := func(addr string, isServer bool, ready v1.ConditionStatus) *v1.Node {
+		n := nodeWithAddresses(addr, ready)
+		n.Annotations = map[string]string{nodemeta.FloatingIP: addr}
+		if isServer {
+			n.Labels = map[string]string{nodemeta.ControlPlaneRole: ""}
+		}
+		return n
+	}
+	nodes := []*v1.Node{
+		announcing("192.0.2.100", true, v1.ConditionTrue),
+		announcing("192.0.2.100", true, v1.ConditionTrue),
+		announcing("192.0.2.101", false, v1.ConditionTrue),
+		announcing("192.0.2.102", true, v1.ConditionUnknown),
+		announcing("2001:db8::100", true, v1.ConditionTrue),
+		announcing("", true, v1.ConditionTrue),
+	}
+	got := fmt.Sprint(withFloatingIP(loadBalancerService("s", 0, 80), nodes, []netip.Addr{netip.MustParseAddr("10.42.0.1")}))
+	if want := "[192.0.2.100 10.42.0.1]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -127,6 +127,9 @@ func planLoadBalancer(s *v1.Service, c loadBalancerInput, now metav1.Time) (stat
 	others := slices.DeleteFunc(slices.Clone(c.rivals), func(other *v1.Service) bool { return other.UID == s.UID })
 	if conflict = conflictsAmong(append(others, s))[s.UID].String(); conflict == "" {
 		shared = assignable(s, c.serving, c.public)
+		if c.public && len(shared) > 0 {
+			shared = withFloatingIP(s, c.nodes, shared)
+		}
 	}
 	unreachable := false
 	if c.shadowed && len(shared) > 0 {
@@ -197,6 +200,20 @@ func assignable(s *v1.Service, nodes []*v1.Node, public bool) []netip.Addr {
 		}
 	}
 	return addresses
+}
+
+// withFloatingIP puts the servers' floating IP first. They announce two while the setting changes.
+func withFloatingIP(s *v1.Service, nodes []*v1.Node, shared []netip.Addr) []netip.Addr {
+	var floating []netip.Addr
+	for _, n := range nodes {
+		a := nodemeta.FloatingIPOf(n)
+		if isRoutable(a) && nodemeta.IsReady(n) && slices.Contains(s.Spec.IPFamilies, familyOf(a)) {
+			floating = append(floating, a)
+		}
+	}
+	slices.SortFunc(floating, netip.Addr.Compare)
+	floating = slices.Compact(floating)
+	return append(floating, slices.DeleteFunc(shared, func(a netip.Addr) bool { return slices.Contains(floating, a) })...)
 }
 
 // addressesOf returns a node's external addresses, or its cluster addresses if it has none. It returns nil for a node that
