@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
@@ -32,6 +33,8 @@ type Host struct {
 
 	lab  *Lab
 	init *holder // nil while it is off
+	// network is the path of the network namespace while the host is on, for other goroutines.
+	network atomic.Pointer[string]
 }
 
 // AddHost returns a new host that is powered off, with the given proa binary.
@@ -81,6 +84,7 @@ mount --make-rshared /; echo %s >/proc/sys/kernel/hostname`, h.Name), h.dir(),
 	if err != nil {
 		return fmt.Errorf("boot %s: %w", h.Name, err)
 	}
+	h.network.Store(new(h.init.proc("ns/net")))
 	if h.NAT != NoNAT {
 		return h.lab.Shell(h.connectThroughNAT())
 	}
@@ -95,6 +99,7 @@ func (h *Host) PowerOff() error {
 	if h.init == nil {
 		return nil
 	}
+	h.network.Store(nil)
 	disconnect := "ip link del to-" + h.Name
 	if h.NAT != NoNAT {
 		disconnect += fmt.Sprintf("; nft delete table ip %s; ip addr flush dev br0 label br0:%[1]s", h.Name)

@@ -7,5 +7,5 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Main(m, suite.Needs{Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
+	suite.Main(m, suite.Needs{Tools: []string{"traefik"}, Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
 }
