@@ -104,6 +104,7 @@ func (s *system) offsiteBackups() schedule.Schedule {
 		Key: func() (*age.HybridIdentity, error) {
 			return s.controlPlane.backupKey.Renew(etcd.BackupKey(s.layout.Etcd()), s.retirements)
 		},
+		LiveServers:  func() int { return len(s.controlPlane.servers.get().Names()) },
 		EarlierKeys:  s.controlPlane.backupKey.Earlier,
 		Predecessors: etcd.Predecessors(s.layout.Etcd()),
 		Retirements:  s.retirements,

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -137,6 +138,21 @@ func (s Schedule) enrolled(ctx context.Context, retirements int) ([]publicKey, e
 	return all, nil
 }
 
+// awaitServers gives the running servers time to publish their keys, as they do right after a retirement. A password that
+// only the leader knows would be lost with it.
+func (s Schedule) awaitServers(ctx context.Context, retirements int) {
+	const patience, retry = 2 * pollInterval, 100 * time.Millisecond
+
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for s.LiveServers != nil {
+		enrolled, err := s.enrolled(ctx, retirements)
+		if err != nil || len(keysSince(enrolled, retirements)) >= s.LiveServers() || !pace.Sleep(ctx, retry) {
+			return
+		}
+	}
+}
+
 // seal encrypts the passwords that this server knows for all servers, and reports whether that has changed any.
 //
 // A password is for the keys that were not yet retired when its repository began. So a leaked key opens no later repository,
@@ -146,6 +162,9 @@ func (r *repositories) seal(ctx context.Context) (changed bool, _ error) {
 		return false, nil
 	}
 	retirements := r.Retirements() // before the key is read, which then is at least as recent
+	if r.all[len(r.all)-1].SealedFor == "" {
+		r.awaitServers(ctx, retirements)
+	}
 	enrolled, err := r.enrolled(ctx, retirements)
 	if err != nil {
 		return false, err

@@ -85,3 +85,34 @@ func TestRetiringReplacesTheServersKeysAndLosesNoPassword(t *testing.T) {
 		t.Errorf("the file has the retired key, or none that an earlier release can read: %v", err)
 	}
 }
+
+func TestANewPasswordWaitsForTheKeysOfRunningServers(t *testing.T) {
+	t.Parallel()
+	db, err := etcd.Start(t.Context(), etcd.Config{Dir: t.TempDir() + "/etcd", NoFsync: true})
+	must(t, err)
+	defer db.Close()
+
+	s := Schedule{Origin: OriginOf("own", 0), Node: "a", Etcd: db.Client(), Retirements: func() int { return 1 }}
+	leader := keyHolder{s, filepath.Join(t.TempDir(), "backup.key")}.restart()
+	s.Node = "b"
+	follower := keyHolder{s, filepath.Join(t.TempDir(), "backup.key")}.restart()
+	asked := 0
+	leader.LiveServers = func() int {
+		if asked++; asked == 2 {
+			must(t, follower.publish(t.Context(), 1))
+		}
+		return 2
+	}
+
+	r, err := leader.loadRepositories(t.Context())
+	must(t, err)
+	r.all = []*knownRepository{{Name: "new", password: "new"}}
+	_, err = r.seal(t.Context())
+	must(t, err)
+	must(t, r.commit(t.Context()))
+
+	seen, err := follower.loadRepositories(t.Context())
+	if must(t, err); !seen.all[0].isReadable() {
+		t.Error("the follower cannot continue the repository if the leader fails")
+	}
+}

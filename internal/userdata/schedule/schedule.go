@@ -44,6 +44,8 @@ type Schedule struct {
 	Local    Local
 	// Key returns this server's key; see ServerKey.
 	Key func() (*age.HybridIdentity, error)
+	// LiveServers, if set, returns how many servers are running, including this one.
+	LiveServers func() int
 	// EarlierKeys, if set, returns the keys that Key has replaced.
 	EarlierKeys func() []age.Identity
 	// Predecessors are the incarnations that this one has replaced on this host.
