@@ -21,6 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/diskspace"
 	"github.com/proa-project/proa/internal/sys/filearg"
 	"github.com/proa-project/proa/internal/sys/filearg/stream"
+	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/userdata/archive"
 	"github.com/proa-project/proa/internal/userdata/collector"
@@ -141,7 +142,10 @@ func writeBackupFile(
 	}
 	old, statErr := os.Stat(path)
 	var isKept bool
-	file := archive.File{Path: path, Reserve: reserve, Recipients: recipients, Index: archive.Index(l.BackupIndex())}
+	file := archive.File{Path: path, Reserve: reserve, Recipients: recipients}
+	if fspath.Exists(l.Node()) { // an export must not create a data directory
+		file.Index = archive.Index(l.BackupIndex())
+	}
 	file.Kept = func(name, reason string) {
 		isKept = true
 		fmt.Fprintf(warnings, "Warning: the earlier backup is kept as %s, because %s. Delete it once you do not need it.\n", name, reason)

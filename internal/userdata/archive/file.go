@@ -27,7 +27,7 @@ type File struct {
 	Reserve diskspace.Reserve
 	// Recipients, if there are any, encrypt the file. Its content is checked before that.
 	Recipients []age.Recipient
-	// Index tells the contents of an encrypted file at Path, and learns those of the new one.
+	// Index tells the contents of the file at Path, and learns those of the new one.
 	Index Index
 	// Kept, if set, receives the new name of an earlier backup that may have the only copy of a volume, and the reason.
 	Kept func(path, reason string)
@@ -37,7 +37,7 @@ type File struct {
 // Write writes a backup, reads it back to check it, and returns its size. It replaces an existing backup once the new one is
 // complete, by the rule in replace.go.
 func (f File) Write(write func(io.Writer) error) (int64, error) {
-	if err := checkTarget(f.Path); err != nil {
+	if err := checkTarget(f.Path, f.Index); err != nil {
 		return 0, err
 	}
 	size, err := f.replace(write)
@@ -74,10 +74,7 @@ func (f File) replace(write func(io.Writer) error) (size int64, _ error) {
 	if err := f.FS.Do("sync", file.Name(), file.Sync); err != nil {
 		return 0, err
 	}
-	var indexed string
-	if len(f.Recipients) > 0 {
-		indexed = f.Index.note(file.Name(), fresh)
-	}
+	indexed := f.Index.note(file.Name(), fresh)
 	err = f.install(file.Name(), fresh)
 	if err != nil && indexed != "" && fspath.Exists(file.Name()) {
 		_ = os.Remove(indexed) // otherwise it expires
@@ -109,7 +106,7 @@ func (r *readBack) Write(p []byte) (int, error) {
 
 // checkTarget returns an error if a rename to path would replace anything but a backup or an empty file, or if another
 // user controls the path.
-func checkTarget(path string) error {
+func checkTarget(path string, x Index) error {
 	link, _ := os.Readlink(path) // empty unless path is a symlink
 	switch info, err := os.Stat(path); {
 	case err == nil && info.IsDir():
@@ -117,21 +114,39 @@ func checkTarget(path string) error {
 	case err == nil && !info.Mode().IsRegular(), strings.HasPrefix(link, "/proc/"):
 		return fmt.Errorf("backup: %s is not a regular file: specify a file name", path)
 	case err == nil && info.Size() > 0:
-		return checkReplaceable(path)
+		return checkReplaceable(path, x)
 	}
 	return trust.CheckTarget(path)
 }
 
-func checkReplaceable(path string) error {
+// checkReplaceable accepts a corrupt backup too, which would otherwise stop all later ones. It is then kept.
+func checkReplaceable(path string, x Index) error {
 	f, err := trust.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if _, err := ReadInfo(f); err != nil && !errors.Is(err, ErrEncrypted) {
+	if _, err := ReadInfo(f); err != nil && !errors.Is(err, ErrEncrypted) && x.find(path) == nil && !endsEarly(f) {
 		return fmt.Errorf("backup: %s exists and is not a backup: remove it, or specify another file", path)
 	}
 	return nil
+}
+
+// endsEarly reports whether a file begins as a backup does, but is truncated before the metadata can be read.
+func endsEarly(f io.ReaderAt) bool {
+	const zstdMagic, maxBlock = "\x28\xb5\x2f\xfd", 128 << 10
+
+	start := make([]byte, len(zstdMagic))
+	if _, err := f.ReadAt(start, 0); err != nil || string(start) != zstdMagic {
+		return false
+	}
+	plain, err := decompress(io.NewSectionReader(f, 0, 2*maxBlock))
+	if err != nil {
+		return false
+	}
+	defer plain.Close()
+	_, err = plain.Read(start)
+	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 var unfinishedName = regexp.MustCompile(`.\.[A-Z2-7]{8}` + regexp.QuoteMeta(Unfinished) + `$`)

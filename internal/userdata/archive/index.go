@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -46,35 +48,44 @@ func readContents(r io.Reader) (contents, error) {
 	}, err
 }
 
-// Index is a directory in which a host notes the contents of the encrypted files that it has written, because it cannot
-// read them again. It is a cache: an unknown file is kept. The empty Index knows no file.
+// Index is a directory in which a host notes the contents of the files that it has written, because it cannot read an
+// encrypted one again, and reading any other takes long. It is a cache. The empty Index knows no file.
 type Index string
 
 // maxIndexed limits the files that an Index knows.
 const maxIndexed = 1000
 
-// read returns the contents of the backup in a file, or ErrEncrypted.
-func (x Index) read(file string) (contents, error) {
+// read returns the contents of the backup in a file that a fresh one is to replace, or ErrEncrypted.
+func (x Index) read(file string, fresh contents) (contents, error) {
 	f, err := trust.Open(file)
 	if err != nil {
 		return contents{}, err
 	}
 	defer f.Close()
 
-	found, err := readContents(f)
-	if !errors.Is(err, ErrEncrypted) {
-		return found, err
-	}
-
-	var noted *contents // it stays nil without an entry
-	if atomicfile.ReadJSON(x.entry(file), &noted) != nil || noted == nil {
+	// A note does not show that the file is intact, and a corrupt one must not prevent a backup.
+	noted := x.find(file)
+	switch _, err := ReadInfo(f); {
+	case noted != nil && errors.Is(err, ErrEncrypted):
+		return *noted, nil
+	case err != nil:
 		return contents{}, err
+	case noted != nil && noted.betterThan(fresh) == "":
+		return *noted, nil
 	}
-	return *noted, nil
+	return readContents(io.NewSectionReader(f, 0, math.MaxInt64))
 }
 
-// entry returns where an encrypted file is noted, or "". Its name is a digest of the file's ends, which are random, and
-// change if the file is truncated or appended to.
+// find returns what was noted of a file, or nil.
+func (x Index) find(file string) (noted *contents) {
+	if entry := x.entry(file); entry == "" || atomicfile.ReadJSON(entry, &noted) != nil {
+		return nil
+	}
+	return noted
+}
+
+// entry returns where a file is noted, or "". Its name is a digest of the file's size and of its end, which has the checksum
+// of a backup in clear text, and is random in an encrypted one.
 func (x Index) entry(file string) string {
 	const sample = 4096
 
@@ -89,8 +100,8 @@ func (x Index) entry(file string) string {
 	}
 
 	hash := sha256.New()
-	ends := io.MultiReader(io.NewSectionReader(f, 0, sample), io.NewSectionReader(f, max(0, info.Size()-sample), sample))
-	if _, err := io.Copy(hash, ends); err != nil {
+	fmt.Fprintln(hash, info.Size())
+	if _, err := io.Copy(hash, io.NewSectionReader(f, max(0, info.Size()-sample), sample)); err != nil {
 		return ""
 	}
 	return filepath.Join(string(x), hex.EncodeToString(hash.Sum(nil))+".json")

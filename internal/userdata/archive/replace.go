@@ -26,7 +26,7 @@ func (f File) install(unfinished string, fresh contents) error {
 		return err
 	}
 
-	earlier, err := f.Index.read(f.Path)
+	earlier, err := f.Index.read(f.Path, fresh)
 	var reason string
 	switch worse := earlier.betterThan(fresh); {
 	case errors.Is(err, ErrEncrypted):

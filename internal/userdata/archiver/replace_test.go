@@ -2,6 +2,7 @@ package archiver_test
 
 import (
 	"archive/tar"
+	"bytes"
 	"errors"
 	"io"
 	"maps"
@@ -60,6 +61,18 @@ func (n *nightly) backUp(cluster string, records ...archive.Record) error {
 		})
 	})
 	return err
+}
+
+// backUpAndCorrupt writes a backup of 1 MiB, and zeroes a sector of it.
+func (n *nightly) backUpAndCorrupt(offset int, records ...archive.Record) {
+	n.padding = datatest.Noise(1 << 20)
+	datatest.Check(n.T, n.backUp("c", records...))
+	n.padding = ""
+
+	data, err := os.ReadFile(n.file.Path)
+	datatest.Check(n.T, err)
+	clear(data[offset : offset+512])
+	datatest.Check(n.T, os.WriteFile(n.file.Path, data, 0o600))
 }
 
 // stored returns the volumes of each complete backup in the directory, separated by spaces.
@@ -156,6 +169,8 @@ func TestAFileWithUnknownContentsIsKeptOnce(t *testing.T) {
 		datatest.Check(t, err)
 		datatest.Check(t, os.Truncate(n.file.Path, info.Size()-2))
 	}
+	truncateStart := func(n *nightly) { datatest.Check(t, os.Truncate(n.file.Path, 20)) }
+	zeroStart := func(n *nightly) { n.backUpAndCorrupt(0, saved("db")) }
 	for name, c := range map[string]struct {
 		encrypted bool
 		change    func(*nightly)
@@ -163,6 +178,9 @@ func TestAFileWithUnknownContentsIsKeptOnce(t *testing.T) {
 	}{
 		"truncated":               {false, truncate, "unreadable"},
 		"encrypted and truncated": {true, truncate, "unreadable"},
+		"truncated at its start":  {false, truncateStart, "unreadable"},
+		"corrupt at its start":    {false, zeroStart, "unreadable"},
+		"encrypted and corrupt":   {true, zeroStart, "unreadable"},
 		"from another host":       {true, func(n *nightly) { n.file.Index = archive.Index(t.TempDir()) }, "db"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -174,6 +192,31 @@ func TestAFileWithUnknownContentsIsKeptOnce(t *testing.T) {
 			}
 			n.want("db", c.kept)
 		})
+	}
+}
+
+func TestAKnownFileIsReadOnlyBeforeItPreventsABackup(t *testing.T) {
+	const middle = 400 << 10 // only a reader of the whole file notices it, and then keeps the file
+
+	n := newNightly(t, false)
+	n.backUpAndCorrupt(middle, saved("db"))
+	datatest.Check(t, n.backUp("c", saved("db")))
+	n.want("db")
+
+	n.backUpAndCorrupt(middle, saved("db"))
+	datatest.Check(t, n.backUp("c", archive.Record{Volume: "db", State: archive.Missing}))
+	n.want("", "unreadable")
+}
+
+func TestAnotherKindOfFileKeepsItsName(t *testing.T) {
+	var compressed bytes.Buffer
+	datatest.Check(t, archive.Write(&compressed, func(a *archive.Writer) error { return a.Bytes("notes", []byte(datatest.Noise(1<<20))) }))
+	for _, content := range []string{"a", "precious", string(make([]byte, 1<<20)), compressed.String()} {
+		n := newNightly(t, false)
+		datatest.Write(t, n.file.Path, content)
+		if err := n.backUp("c"); err == nil || !strings.Contains(err.Error(), "is not a backup") {
+			t.Errorf("%.10q: got %v, want it rejected", content, err)
+		}
 	}
 }
 
