@@ -55,7 +55,7 @@ func chooseRecipients(ofCluster, secrets []string) ([]age.Recipient, error) {
 	if err != nil || len(recipients) > 0 || len(secrets) == 0 {
 		return recipients, err
 	}
-	return nil, fmt.Errorf(`a backup in clear text would reveal the keys or credentials in %s. Make a key, and keep it elsewhere:
+	return nil, fmt.Errorf(`a backup in clear text could reveal keys or credentials in %s. Make a key, and keep it elsewhere:
   age-keygen -o key.txt
   age-keygen -y key.txt
 Pass the public key that the second command prints to --recipients. To write clear text, pass --recipients %s`,

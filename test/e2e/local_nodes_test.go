@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/test/lib/cluster"
 	"github.com/proa-project/proa/test/lib/fixture"
+	"github.com/proa-project/proa/test/lib/harness"
 )
 
 // localNodes is a session on a cluster with three nodes on this host.
@@ -25,6 +26,7 @@ type localNodes struct {
 func TestLocalNodes(t *testing.T) {
 	t.Parallel()
 	c := fixture.NewCluster(t, "--nodes", "3", "--max-pods", "77", "--node-name", "server", "--node-labels", "only=server")
+	harness.Check(t, fixture.ProvideCredentials(c.Data))
 	s := localNodes{fixture.OnCluster(t, c), "server"}
 	s.haveTheServersSettings()
 	s.connectTheirPods()
@@ -188,7 +190,7 @@ func (s localNodes) leaveNothingAfterAKill() {
 	s.do("down", "--purge")
 	s.noTraceOf("worker-1")
 	s.noTraceOf("worker-2")
-	const provided = "credential-providers credential-providers.yaml registries.yaml" // by newCluster, before the first start
+	const provided = "credential-providers credential-providers.yaml registries.yaml" // before the first start
 	if left, _ := fs.Glob(os.DirFS(s.Cluster.Data), "*"); strings.Join(left, " ") != provided {
 		s.Errorf("the purge left %q, want %s", left, provided)
 	}

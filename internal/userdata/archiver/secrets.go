@@ -2,10 +2,10 @@ package archiver
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,7 +15,6 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
-	"github.com/proa-project/proa/internal/sys/trust"
 )
 
 // secrecy specifies whether the copy of a file in a backup opens anything else than the backup and its cluster, such as a
@@ -24,7 +23,8 @@ type secrecy int
 
 const (
 	opensNothing secrecy = iota + 1 // it is the cluster's own, or no backup has it
-	mayOpen                         // if it has credentials
+	mayOpen                         // proa knows its format, and so the fields for credentials
+	opaque                          // it may have any, unless it is a certificate
 	opens
 )
 
@@ -36,15 +36,22 @@ var entrySecrecy = map[string]secrecy{
 
 	"s3.yaml": opens,
 
-	"registries.yaml proxy.yaml encryption.yaml": mayOpen, "*.yaml": mayOpen, "config.json .dockercfg": mayOpen,
-	"*.crt *.key *.pem": mayOpen, "certs/ credential-providers/ seccomp/": mayOpen,
+	"registries.yaml proxy.yaml encryption.yaml": mayOpen,
+
+	"*.yaml": opaque, "config.json .dockercfg": opaque, "*.crt *.key *.pem": opaque, "certs/ credential-providers/ seccomp/": opaque,
+}
+
+// knownFormats returns the exceptions among the opaque entries. The credential providers' configuration is not one,
+// because only their plugins know what its arguments and variables mean.
+func knownFormats(l layout.Layout) []string {
+	return []string{l.Runtimes(), l.Kubelet(), l.Authentication(), l.AuditPolicy(), filepath.Join(l.Data, "seccomp")}
 }
 
 // settingSecrecy classifies the settings that are secret or name a file.
 var settingSecrecy = map[string]secrecy{
 	// A backup has these files, in its metadata, in the state or at their default paths.
 	"s3-config": opens, "encryption-provider-config": mayOpen, "config": mayOpen,
-	"audit-webhook-config-file": mayOpen, "audit-policy-file": mayOpen, "authentication-config": mayOpen,
+	"audit-webhook-config-file": opaque, "audit-policy-file": mayOpen, "authentication-config": mayOpen,
 	"admission-control-config-file": mayOpen, "scheduler-config": mayOpen,
 
 	// It has at most the paths of these.
@@ -56,36 +63,47 @@ var settingSecrecy = map[string]secrecy{
 	"token": opensNothing, "manifest-url": opensNothing, "manifest-url-header": opensNothing, "registries": opensNothing,
 }
 
-// Secrets returns the files with which a server's backup in clear text would open something else than its own cluster.
-func Secrets(l layout.Layout, flags settings.Values) ([]string, error) {
-	found := map[string]bool{}
+// Secrets returns the files with which a server's backup in clear text may open something else than its own cluster.
+func Secrets(l layout.Layout, flags settings.Values) (found []string, _ error) {
+	classes := map[string]secrecy{}
 	add := func(path string, s secrecy) {
 		if s == opensNothing {
 			return
 		}
-		for _, file := range filesIn(path) {
-			if s == opens || hasCredentials(file) {
-				found[file] = true
+		for _, file := range filesIn(filepath.Clean(path)) {
+			if classes[file] != opens {
+				classes[file] = s
 			}
 		}
 	}
 
+	// A file's use says more about it than its name, so that comes last.
 	names, err := l.Names(func(name string) bool { return layout.Is(name, layout.Saved) })
 	for _, name := range names {
 		listed, _ := layout.Lookup(name)
 		add(filepath.Join(l.Data, name), entrySecrecy[listed.Patterns])
+	}
+	for _, path := range knownFormats(l) {
+		add(path, mayOpen)
 	}
 	for name, s := range settingSecrecy {
 		for _, path := range flags[name] {
 			add(path, s)
 		}
 	}
-	return slices.Sorted(maps.Keys(found)), err
+
+	for file, s := range classes {
+		if s == opens || s == mayOpen && hasCredentials(file) || s == opaque && !isPublic(file) {
+			found = append(found, file)
+		}
+	}
+	slices.Sort(found)
+	return found, err
 }
 
 // filesIn returns the regular files at or below a path. A backup follows only a link at the top, and lacks what cannot be read.
 func filesIn(path string) (files []string) {
-	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+	if checkFile(path) == nil {
 		return []string{path}
 	}
 	_ = fs.WalkDir(os.DirFS(path), ".", func(name string, file fs.DirEntry, err error) error {
@@ -98,28 +116,44 @@ func filesIn(path string) (files []string) {
 }
 
 var (
-	// credentialText matches a private key, a URL with a user, and a variable that a script sets to a literal secret.
-	credentialText = regexp.MustCompile(`PRIVATE KEY-----|AGE-SECRET-KEY-|://[^/\s"']+@|(?i:(password|secret|token|_key)=["']?[^\s"'$])`)
+	// credentialText matches a private key, a URL with a user or a query, a variable that is set to a literal secret, and a
+	// field that is commented out.
+	credentialText = regexp.MustCompile(`PRIVATE KEY-----|AGE-SECRET-KEY-|://[^/\s"']+@|https?://[^\s"']+\?\w+=|` +
+		`(?i:(password|secret|token|_key)=["']?[^\s"'$]|#.*(password|secret|token|\bauth)["']?:[ \t]*["']?[^\s"'])`)
 	// credentialField matches the fields, and the names of environment variables, whose values are credentials.
-	credentialField = regexp.MustCompile(`(?i)(password|secret|token|key-data|access_?key|api_?key|headers?)$|^auth$`)
+	credentialField = regexp.MustCompile(`(?i)(password|secret|token|key-?data|access_?key|api_?key|headers?)$|^auth$`)
 	// proxyUser matches a proxy with a user and no scheme.
 	proxyUser = regexp.MustCompile(`^[^/\s]+:[^/\s]*@[^/\s]+$`)
+
+	pemBlock    = regexp.MustCompile(`-----BEGIN `)
+	publicBlock = regexp.MustCompile(`-----BEGIN ((TRUSTED )?CERTIFICATE|X509 CRL|(RSA )?PUBLIC KEY)-----`)
 )
 
-// hasCredentials reports whether a file has credentials, or may have some because it is a document that cannot be parsed.
-func hasCredentials(file string) bool {
-	data, err := trust.ReadFile(file)
-	switch extension := filepath.Ext(file); {
-	case err != nil: // no backup has it
-		return false
-	case extension == ".key" || extension == ".p12" || extension == ".pfx":
-		return true
-	case bytes.HasPrefix(data, []byte("\x7fELF")): // a plugin's strings look like credentials
+// isPublic reports whether a file is empty, or has only certificates and public keys.
+func isPublic(file string) bool {
+	if !slices.Contains([]string{".crt", ".cer", ".cert", ".pem", ".pub"}, filepath.Ext(file)) { // a script may embed a certificate
+		info, err := os.Stat(file)
+		return err == nil && info.Size() == 0
+	}
+	data, err := os.ReadFile(file)
+	if err != nil {
 		return false
 	}
+	if _, err := x509.ParseCertificates(data); err == nil {
+		return true
+	}
+	blocks := len(pemBlock.FindAll(data, -1))
+	return blocks > 0 && blocks == len(publicBlock.FindAll(data, -1))
+}
 
+// hasCredentials reports whether a document has credentials, or may have some because it cannot be parsed.
+func hasCredentials(file string) bool {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return true
+	}
 	found, err := findCredentials(data)
-	return found || err != nil && slices.Contains([]string{".yaml", ".yml", ".json", ".dockercfg"}, filepath.Ext(file))
+	return found || err != nil
 }
 
 // TextHasCredentials reports whether a valid configuration file has credentials.
