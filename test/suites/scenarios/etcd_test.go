@@ -46,28 +46,29 @@ func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 	})
 }
 
-// The namespace exceeds the operations and the bytes that etcd allows in one transaction by default.
+// The namespace exceeds the operations and the bytes that etcd allows in one transaction by default. Its backup is another
+// cluster's, because `proa backup` needs the embedded etcd.
 func TestANamespaceIsRestoredIntoAnExternalEtcd(t *testing.T) {
 	t.Parallel()
-	e := fixture.StartEtcd(t, fixture.Loopback)
-	c := fixture.NewCluster(t, "--etcd-servers", e.Url, "--etcd-cafile", e.Ca, "--etcd-certfile", e.Cert, "--etcd-keyfile", e.Key)
-	s := fixture.OnCluster(t, c)
-	s.Kubectl("create", "namespace", "shop")
+	secretsOf := func(s *fixture.Session) string {
+		return s.Kubectl("-n", "shop", "get", "secrets", "-o", "jsonpath={.items[*].metadata.uid}")
+	}
+	source := fixture.OnCluster(t, fixture.NewCluster(t))
+	source.Kubectl("create", "namespace", "shop")
 	var manifest strings.Builder
 	for i := range 150 {
 		fmt.Fprintf(&manifest, "---\n{apiVersion: v1, kind: Secret, metadata: {name: s%d, namespace: shop}, stringData: {a: %s}}\n",
-			i, strings.Repeat("a", 10_000))
+			i, strings.Repeat("a", 12_000))
 	}
-	s.Apply(manifest.String())
-	secrets := func() string {
-		return s.Kubectl("-n", "shop", "get", "secrets", "-o", "jsonpath={.items[*].metadata.uid}")
-	}
-	saved, file := secrets(), t.TempDir()+"/backup"
+	source.Apply(manifest.String())
+	saved, file := secretsOf(source), t.TempDir()+"/backup"
+	source.Proa(source.Cluster, "backup "+file)
 
-	s.Proa(c, "backup "+file)
-	s.Kubectl("delete", "namespace", "shop")
+	e := fixture.StartEtcd(t, fixture.Loopback)
+	c := fixture.NewCluster(t, "--etcd-servers", e.Url, "--etcd-cafile", e.Ca, "--etcd-certfile", e.Cert, "--etcd-keyfile", e.Key)
+	s := fixture.OnCluster(t, c)
 	s.Proa(c, "restore "+file+" --namespace shop")
-	if restored := secrets(); restored != saved {
+	if restored := secretsOf(s); restored != saved {
 		t.Errorf("got the UIDs %s, want %s", restored, saved)
 	}
 }
