@@ -76,13 +76,11 @@ func (p *plan) waves(eventTTL time.Duration) ([]restoring.Wave, error) {
 	})
 
 	var waves []restoring.Wave
-	var start restoring.Wave
+	var last restoring.Wave
 	previous := -1
 	for _, s := range steps {
-		if pod, isPod := s.Object.(*v1.Pod); isPod && (s.action == create && willRun(pod) || isGated(s.live.Object)) {
-			start.Patches = append(start.Patches, startPatch(pod))
-		}
-		patches := p.patchesOf(s)
+		last.Patches = append(last.Patches, p.lastPatches(s)...)
+		patches := bindPatches(s)
 		if !s.isWritten() && len(patches) == 0 {
 			continue
 		}
@@ -103,8 +101,8 @@ func (p *plan) waves(eventTTL time.Duration) ([]restoring.Wave, error) {
 		}
 	}
 
-	if len(start.Patches) > 0 {
-		waves = append(waves, start)
+	if len(last.Patches) > 0 {
+		waves = append(waves, last)
 	}
 	return waves, nil
 }
@@ -130,24 +128,28 @@ func valueOf(s *step, eventTTL time.Duration) (value restoring.Value, err error)
 	return value, nil
 }
 
-// patchesOf returns what ties an object to others that exist.
-func (p *plan) patchesOf(s *step) (patches []restoring.Patch) {
-	if s.action == omit {
+// bindPatches follow a claim. A volume that named its UID any earlier would be released, and lose its data.
+func bindPatches(s *step) []restoring.Patch {
+	if s.action == omit || s.volume == nil {
 		return nil
 	}
+	return []restoring.Patch{patchOf(s.volume, fields{
+		"metadata": fields{"annotations": fields{restoring.FromAnnotation: nil}},
+		"spec":     fields{"claimRef": referenceTo(s.Object, s.GetUID())},
+		"status":   fields{"phase": v1.VolumeBound, "message": nil},
+	})}
+}
+
+// lastPatches start a pod, and give a kept object its owners back. If it named those any earlier, the garbage collector would
+// delete it after a crash, with changes that no backup has.
+func (p *plan) lastPatches(s *step) (patches []restoring.Patch) {
 	if s.action == keep {
 		if owners := p.returningOwners(s); owners != nil {
 			patches = append(patches, patchOf(s.live.Object, fields{"metadata": fields{"ownerReferences": owners}}))
 		}
 	}
-
-	// A volume that named the claim's UID any earlier would be released, and lose its data.
-	if s.volume != nil {
-		patches = append(patches, patchOf(s.volume, fields{
-			"metadata": fields{"annotations": fields{restoring.FromAnnotation: nil}},
-			"spec":     fields{"claimRef": referenceTo(s.Object, s.GetUID())},
-			"status":   fields{"phase": v1.VolumeBound, "message": nil},
-		}))
+	if pod, isPod := s.Object.(*v1.Pod); isPod && (s.action == create && willRun(pod) || isGated(s.live.Object)) {
+		patches = append(patches, startPatch(pod))
 	}
 	return patches
 }

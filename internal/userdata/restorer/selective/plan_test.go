@@ -131,6 +131,14 @@ func TestNoRestoredObjectLacksAnOwnerThatItHad(t *testing.T) {
 	}
 }
 
+func TestAKeptObjectNamesItsOwnerOnlyOnceThatIsBack(t *testing.T) {
+	p := planOf(t, itemsOf(t, "x.test/v1 Db d", "v1 PersistentVolumeClaim data<Db/d"), false, "v1 PersistentVolumeClaim data")
+	waves, err := p.waves(time.Hour)
+	if err != nil || len(waves) != 2 || len(waves[0].Values) != 1 || len(waves[0].Patches) != 0 || len(waves[1].Patches) != 1 {
+		t.Errorf("got %+v, %v; want the owner, and then the claim's reference", waves, err)
+	}
+}
+
 func TestWhatMakesSomethingRunComesLast(t *testing.T) {
 	p := planOf(t, itemsOf(t,
 		"x.test/v1 Db db metadata: {creationTimestamp: '2027-01-01T00:00:00Z'}",
