@@ -36,7 +36,7 @@ const (
 
 // checkExisting returns an error if the target of a staged copy has another copy, which the user has not chosen to replace.
 func (o *operation) checkExisting(cp *newCopy) error {
-	if !cp.target.Exists || cp.volume.Annotations[relocation.SpareCopy] == cp.to.Name {
+	if !cp.target.Exists {
 		return nil
 	}
 	found, err := o.do(cp.to.Name, control.InspectVolume, control.TransferRequest{Volume: cp.volume.Name})

@@ -54,6 +54,17 @@ func (c *cluster) addCopy() {
 	}
 }
 
+// markSpare makes both volumes name a node as that of their spare copy.
+func (c *cluster) markSpare(node string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range claims {
+		volume, _ := c.volumeOf(name)
+		volume.Annotations[relocation.SpareCopy] = node
+		c.put("persistentvolumes", volume, false)
+	}
+}
+
 // wantKept checks that a node has both claims' directories, with these rows.
 func (c *cluster) wantKept(node, want string) {
 	c.Helper()
@@ -272,6 +283,13 @@ func TestNoCommandReplacesAnotherCopyUnasked(t *testing.T) {
 		"a move": func(c *cluster) error { return c.move("data", "b") },
 		"a restore": func(c *cluster) error {
 			c.setHost("a", false, declared)
+			return c.restoreOnB(backup, nil)
+		},
+		// What an interrupted move has left may be newer than the backup.
+		"a restore over a spare copy": func(c *cluster) error {
+			c.setHost("a", false, declared)
+			c.markSpare("b")
+			defer c.markSpare("")
 			return c.restoreOnB(backup, nil)
 		},
 	} {

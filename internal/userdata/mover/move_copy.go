@@ -102,7 +102,8 @@ func (o *operation) prepareMove(cp *newCopy) (err error) {
 	if err := o.stage(cp); err != nil {
 		return err
 	}
-	if o.Existing != SetAsideExisting {
+	// A spare copy has nothing that the source lacks.
+	if o.Existing != SetAsideExisting && cp.volume.Annotations[relocation.SpareCopy] != cp.to.Name {
 		if err := o.checkExisting(cp); err != nil {
 			return err
 		}
