@@ -47,11 +47,10 @@ func (c Config) removeAgent(ctx context.Context, r control.NodeRemoval) (mayRun 
 	// error with a pod that has no claim, the revocation is still due.
 	cordon := []byte(`{"spec": {"unschedulable": true}}`)
 	if _, err := c.API.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, cordon, metav1.PatchOptions{}); err == nil {
-		isOrdinary := func(pod *v1.Pod) bool { return !returnsToCordonedNode(pod) }
-		_, _ = c.stopAgentPods(ctx, node, isOrdinary)
-		if err := c.checkWriters(ctx, node.Name, isOrdinary); err != nil {
-			return nil, err
-		}
+		_, _ = c.stopAgentPods(ctx, node, func(pod *v1.Pod) bool { return !returnsToCordonedNode(pod) })
+	}
+	if err := c.stopWriters(ctx, node); err != nil {
+		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -103,6 +102,27 @@ func isUnreachable(node *v1.Node) bool {
 	return slices.ContainsFunc(node.Status.Conditions, func(condition v1.NodeCondition) bool {
 		return condition.Type == v1.NodeReady && condition.Status == v1.ConditionUnknown
 	})
+}
+
+// stopWriters stops the pods that have claims, and returns an error unless the agent confirms that. It leaves their replacements,
+// which a controller may put on the same node, to be stopped with the last pods.
+func (c Config) stopWriters(ctx context.Context, node *v1.Node) error {
+	all, err := c.podsOn(ctx, node.Name)
+	if err != nil {
+		return err
+	}
+	hasClaims := map[types.UID]bool{}
+	for _, pod := range all {
+		hasClaims[pod.UID] = len(pods.ClaimNames(&pod)) > 0
+	}
+
+	isWriter := func(pod *v1.Pod) bool { return hasClaims[pod.UID] }
+	_, stopErr := c.stopAgentPods(ctx, node, isWriter)
+	err = c.checkWriters(ctx, node.Name, isWriter)
+	if err != nil && stopErr != nil { // the agent has not been asked
+		return fmt.Errorf("stop the pods with claims on node %s: %w", node.Name, stopErr)
+	}
+	return err
 }
 
 // checkWriters returns an error if one of the selected pods may still write to a claim. The removal would free that claim for

@@ -75,16 +75,57 @@ func TestANodeWithAnyDataIsNotRemovedUnasked(t *testing.T) {
 	}
 }
 
+// agentWithWriter returns the node "worker", and its pod with the claim shop/data and a controller of some kind.
+func agentWithWriter(ready v1.ConditionStatus, controller string) (*v1.Node, *v1.Pod) {
+	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker"}}
+	node.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: ready}}
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0", UID: "db"}, Spec: v1.PodSpec{NodeName: "worker"}}
+	pod.OwnerReferences = []metav1.OwnerReference{{Kind: controller, Controller: new(true)}}
+	claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}
+	pod.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}}}
+	return node, pod
+}
+
+func TestAWriterThatReturnsToALiveAgentDoesNotPreventItsRemoval(t *testing.T) {
+	// The second stands for a workload whose template names the node.
+	for _, controller := range []string{"DaemonSet", "ReplicaSet"} {
+		synctest.Test(t, func(t *testing.T) {
+			node, pod := agentWithWriter(v1.ConditionTrue, controller)
+			client := fake.NewClientset(node, pod)
+			client.PrependReactor("delete", "pods", func(action clienttesting.Action) (isReplaced bool, _ runtime.Object, _ error) {
+				if _, err := client.Tracker().Get(v1.SchemeGroupVersion.WithResource("nodes"), "", "worker"); err != nil {
+					return false, nil, nil
+				}
+				pod.UID += "'"
+				return true, nil, client.Tracker().Update(action.GetResource(), pod, "shop")
+			})
+
+			config := Config{API: client, Revoke: func(context.Context, string) error { return nil }}
+			if mayRun, err := config.removeAgent(t.Context(), control.NodeRemoval{Name: "worker"}); err != nil || len(mayRun) > 0 {
+				t.Errorf("%s: got %v and the pods %q, want a removal that stops all", controller, err, mayRun)
+			}
+		})
+	}
+}
+
 func TestAnAgentThatMayWriteToAClaimIsRemovedOnlyOnceItIsDeclaredOff(t *testing.T) {
 	// A node stays Ready for a while after it has been cut off.
-	for _, ready := range []v1.ConditionStatus{v1.ConditionUnknown, v1.ConditionTrue} {
+	for name, c := range map[string]struct {
+		ready      v1.ConditionStatus
+		controller string
+		cordonErr  error
+	}{
+		"unreachable":     {ready: v1.ConditionUnknown, controller: "StatefulSet"},
+		"still Ready":     {ready: v1.ConditionTrue, controller: "StatefulSet"},
+		"a DaemonSet":     {ready: v1.ConditionTrue, controller: "DaemonSet"},
+		"a failed cordon": {ready: v1.ConditionTrue, controller: "StatefulSet", cordonErr: errors.New("a webhook denies it")},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker"}}
-			node.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: ready}}
-			pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: v1.PodSpec{NodeName: "worker"}}
-			claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}
-			pod.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}}}
+			node, pod := agentWithWriter(c.ready, c.controller)
 			client := fake.NewClientset(node, pod)
+			client.PrependReactor("patch", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
+				return c.cordonErr != nil, nil, c.cordonErr
+			})
 			client.PrependReactor("delete", "pods", func(action clienttesting.Action) (remains bool, _ runtime.Object, _ error) {
 				return *action.(clienttesting.DeleteAction).GetDeleteOptions().GracePeriodSeconds > 0, nil, nil
 			})
@@ -94,7 +135,7 @@ func TestAnAgentThatMayWriteToAClaimIsRemovedOnlyOnceItIsDeclaredOff(t *testing.
 			_, err := config.removeAgent(t.Context(), control.NodeRemoval{Name: "worker"})
 			left, _ := config.podsOn(t.Context(), "worker")
 			if !errors.Is(err, outofservice.Error{Node: "worker", Claim: "shop/data"}) || isRevoked || len(left) != 1 {
-				t.Fatalf("Ready=%s: got %v and %d pods, want a rejection that keeps the pod and the certificate", ready, err, len(left))
+				t.Fatalf("%s: got %v and %d pods, want a rejection that keeps the pod and the certificate", name, err, len(left))
 			}
 
 			node.Spec.Taints = []v1.Taint{{Key: v1.TaintNodeOutOfService, Effect: v1.TaintEffectNoExecute}}
@@ -102,7 +143,7 @@ func TestAnAgentThatMayWriteToAClaimIsRemovedOnlyOnceItIsDeclaredOff(t *testing.
 				t.Fatal(err)
 			}
 			if _, err := config.removeAgent(t.Context(), control.NodeRemoval{Name: "worker"}); err != nil || !isRevoked {
-				t.Errorf("Ready=%s: after the declaration, got %v, want a revocation", ready, err)
+				t.Errorf("%s: after the declaration, got %v, want a revocation", name, err)
 			}
 		})
 	}
