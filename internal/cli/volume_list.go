@@ -116,7 +116,11 @@ func printUnowned(w io.Writer, dirs []usage.Unowned) error {
 		if d.Known() {
 			used = bytesText(int64(d.Bytes))
 		}
-		printRow(t, d.Node, used, d.Title())
+		title := d.Title()
+		if d.CopyOf != "" {
+			title += " (data of the deleted claim " + d.CopyOf + ")"
+		}
+		printRow(t, d.Node, used, title)
 	}
 	return t.Flush()
 }

@@ -25,5 +25,7 @@ func UnownedIn(ctx context.Context, c *connect.Cluster, records []archive.Record
 	for _, record := range records {
 		isRecorded[record.Volume] = record.Name != ""
 	}
-	return slices.DeleteFunc(join(nil, nil, usage).Unowned, func(d Unowned) bool { return d.SetAside || isRecorded[path.Base(d.Path)] })
+	return slices.DeleteFunc(join(nil, nil, usage).Unowned, func(d Unowned) bool {
+		return d.SetAside || d.CopyOf != "" || isRecorded[path.Base(d.Path)]
+	})
 }

@@ -3,7 +3,6 @@ package usage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -48,7 +47,7 @@ type Row struct {
 // DataMissing is the Status of a claim that waits for its data (see package missingdata).
 const DataMissing = "DataMissing"
 
-// Copy is a directory with data of the claim CopyOf, which uses another or is gone. It may have writes that exist nowhere else.
+// Copy is a directory with data of the claim CopyOf, which uses another. It may have writes that exist nowhere else.
 type Copy struct {
 	Node string `json:"node"`
 	volumeusage.Directory
@@ -61,8 +60,6 @@ type Unowned struct {
 	Node string `json:"node"`
 	volumeusage.Directory
 }
-
-var errOldNode = errors.New("it runs an earlier release")
 
 // Survey lists the cluster's claims and volumes, and asks all nodes for their usage.
 func Survey(ctx context.Context, c *connect.Cluster) (Overview, error) {
@@ -100,13 +97,10 @@ func measure(ctx context.Context, c *connect.Cluster, nodes []string) (map[strin
 
 	usage, unreachable := map[string][]volumeusage.Directory{}, map[string]string{}
 	for i, node := range nodes {
-		switch err := errs[i]; {
-		case err == nil:
+		if errs[i] != nil {
+			unreachable[node] = errs[i].Error()
+		} else {
 			usage[node] = found[i]
-		case errors.Is(err, connect.ErrNotSupported):
-			unreachable[node] = errOldNode.Error()
-		default:
-			unreachable[node] = err.Error()
 		}
 	}
 	return usage, unreachable
@@ -147,8 +141,10 @@ func join(volumes []userdata.Volume, claims []v1.PersistentVolumeClaim, usage ma
 // addUnused adds each directory that no volume owns to Copies or to Unowned.
 func (o *Overview) addUnused(usage map[string][]volumeusage.Directory) {
 	claimOf := map[string]string{}
+	exists := map[string]bool{}
 	for _, row := range o.Volumes {
 		claimOf[row.Volume] = row.Claim
+		exists[row.Claim] = row.Claim != ""
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(usage)) {
@@ -159,7 +155,7 @@ func (o *Overview) addUnused(usage map[string][]volumeusage.Directory) {
 			case d.IsDataOf(volume) && claimOf[volume] != "":
 				d.CopyOf = claimOf[volume] // a node of an earlier release does not report it
 				o.Copies = append(o.Copies, Copy{Node: node, Directory: d, CanSwitch: true})
-			case d.CopyOf != "":
+			case exists[d.CopyOf]:
 				o.Copies = append(o.Copies, Copy{Node: node, Directory: d})
 			default:
 				o.Unowned = append(o.Unowned, Unowned{Node: node, Directory: d})

@@ -44,7 +44,7 @@ func TestEveryClaimAndVolumeHasOneRow(t *testing.T) {
 	overview := join(volumes, claims, map[string][]volumeusage.Directory{
 		"m1": {{Volume: "a", Usage: used(5)}, {Volume: "retained"}, {Path: "/storage/b", CopyOf: "shop/lost"}},
 		"m2": {{Volume: "a", Usage: used(9)}, {Path: "/left", Usage: used(7)}},
-		"m3": {{Path: "/storage/a"}, {Path: "/storage/c", CopyOf: "shop/deleted"}},
+		"m3": {{Path: "/storage/a"}, {Path: "/storage/c", CopyOf: "shop/deleted"}, {Path: "/storage/d", CopyOf: "shop/db"}},
 	})
 	var got []string
 	for _, r := range overview.Volumes {
@@ -65,10 +65,10 @@ func TestEveryClaimAndVolumeHasOneRow(t *testing.T) {
 	for _, c := range overview.Copies {
 		copies = append(copies, fmt.Sprint(c.CopyOf, " ", c.Node, " ", c.CanSwitch))
 	}
-	if want := []string{"shop/lost m1 true", "shop/db m3 true", "shop/deleted m3 false"}; !slices.Equal(copies, want) {
+	if want := []string{"shop/lost m1 true", "shop/db m3 true", "shop/db m3 false"}; !slices.Equal(copies, want) {
 		t.Errorf("got the copies %q, want %q", copies, want)
 	}
-	if u := overview.Unowned; len(u) != 1 || u[0].Node != "m2" || u[0].Path != "/left" || u[0].Bytes != 7 {
-		t.Errorf("the unowned directories are %+v, want /left on m2", u)
+	if u := overview.Unowned; len(u) != 2 || u[0].Node != "m2" || u[0].Path != "/left" || u[0].Bytes != 7 || u[1].Path != "/storage/c" {
+		t.Errorf("the unowned directories are %+v, want /left on m2, and that of the deleted claim", u)
 	}
 }
