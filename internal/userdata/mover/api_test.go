@@ -35,6 +35,10 @@ type api struct {
 	objects map[string]object // by RESOURCE/NAMESPACE/NAME; an object is never changed
 	events  []event           // the resource version is their number
 	changed chan struct{}     // is closed and replaced after each
+
+	// Each trial reads the same objects many times, so each is converted only once.
+	texts map[object]json.RawMessage
+	typed map[object]kuberuntime.Object
 }
 
 type object = *unstructured.Unstructured
@@ -50,14 +54,29 @@ var kinds = map[string]schema.GroupVersionKind{
 	"replicationcontrollers": {Version: "v1", Kind: "ReplicationController"},
 }
 
-func newAPI() *api { return &api{objects: map[string]object{}, changed: make(chan struct{})} }
+func newAPI() *api {
+	return &api{
+		objects: map[string]object{}, changed: make(chan struct{}),
+		texts: map[object]json.RawMessage{}, typed: map[object]kuberuntime.Object{},
+	}
+}
 
 func encode(value any) []byte {
 	data, _ := json.Marshal(value) // all of them have an encoding
 	return append(data, '\n')
 }
 
-func eventOf(kind string, o object) []byte { return encode(map[string]any{"type": kind, "object": o}) }
+// textOf needs the mutex.
+func (a *api) textOf(o object) json.RawMessage {
+	if a.texts[o] == nil {
+		a.texts[o] = encode(o.Object)
+	}
+	return a.texts[o]
+}
+
+func (a *api) eventOf(kind string, o object) []byte {
+	return fmt.Appendf(nil, `{"type": %q, "object": %s}`, kind, a.textOf(o))
+}
 
 // store needs the mutex.
 func (a *api) store(resource string, o object, isDeleted bool) {
@@ -72,7 +91,7 @@ func (a *api) store(resource string, o object, isDeleted bool) {
 		kind = "DELETED"
 		delete(a.objects, key)
 	}
-	a.events = append(a.events, event{resource, eventOf(kind, o)})
+	a.events = append(a.events, event{resource, a.eventOf(kind, o)})
 	close(a.changed)
 	a.changed = make(chan struct{})
 }
@@ -85,12 +104,15 @@ func (a *api) put(resource string, typed any, isDeleted bool) {
 
 // get returns a typed object or nil, and needs the mutex.
 func get[T any](a *api, key string) *T {
-	if a.objects[key] == nil {
+	o := a.objects[key]
+	if o == nil {
 		return nil
 	}
-	typed := new(T)
-	_ = kuberuntime.DefaultUnstructuredConverter.FromUnstructured(a.objects[key].Object, typed) // it was one
-	return typed
+	if a.typed[o] == nil {
+		a.typed[o] = any(new(T)).(kuberuntime.Object)
+		_ = kuberuntime.DefaultUnstructuredConverter.FromUnstructured(o.Object, a.typed[o]) // it was one
+	}
+	return any(a.typed[o].DeepCopyObject()).(*T)
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
@@ -132,12 +154,18 @@ func (a *api) respond(r *http.Request) *http.Response {
 		result = a.handle(r, path[2], path[1], path[3])
 	}
 
-	if failure, ok := result.(*apierrors.StatusError); ok {
-		failure.ErrStatus.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}
-		response.StatusCode = int(failure.ErrStatus.Code)
-		result = failure.ErrStatus
+	var body []byte
+	switch result := result.(type) {
+	case object:
+		body = a.textOf(result)
+	case *apierrors.StatusError:
+		result.ErrStatus.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}
+		response.StatusCode = int(result.ErrStatus.Code)
+		body = encode(result.ErrStatus)
+	default:
+		body = encode(result)
 	}
-	response.Body = io.NopCloser(bytes.NewReader(encode(result)))
+	response.Body = io.NopCloser(bytes.NewReader(body))
 	return response
 }
 
@@ -209,7 +237,11 @@ func (a *api) all(resource, name string) (found []object) {
 
 func (a *api) list(resource, name string) any {
 	metadata := metav1.ListMeta{ResourceVersion: fmt.Sprint(len(a.events))}
-	return map[string]any{"apiVersion": "v1", "kind": kinds[resource].Kind + "List", "metadata": metadata, "items": a.all(resource, name)}
+	var items []json.RawMessage
+	for _, o := range a.all(resource, name) {
+		items = append(items, a.textOf(o))
+	}
+	return map[string]any{"apiVersion": "v1", "kind": kinds[resource].Kind + "List", "metadata": metadata, "items": items}
 }
 
 func (a *api) watch(r *http.Request, resource string) io.ReadCloser {
@@ -218,13 +250,13 @@ func (a *api) watch(r *http.Request, resource string) io.ReadCloser {
 	if r.URL.Query().Has("sendInitialEvents") {
 		next = len(a.events)
 		for _, o := range a.all(resource, "") {
-			pending = append(pending, eventOf("ADDED", o)...)
+			pending = append(pending, a.eventOf("ADDED", o)...)
 		}
 		mark := new(unstructured.Unstructured)
 		mark.SetGroupVersionKind(kinds[resource])
 		mark.SetResourceVersion(fmt.Sprint(next))
 		mark.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
-		pending = append(pending, eventOf("BOOKMARK", mark)...)
+		pending = append(pending, a.eventOf("BOOKMARK", mark)...)
 	}
 
 	stream, w := io.Pipe()

@@ -127,6 +127,8 @@ func TestNoCommandTakesAClaimFromAHostThatMayBeOn(t *testing.T) {
 			if err := command(c); err != nil {
 				c.Errorf("%s: after the declaration: %v", name, err)
 			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
 			if _, n := c.volumeOf("data"); n.name != "b" {
 				c.Errorf("%s: after the declaration, the claim is on node %s, want b", name, n.name)
 			}
@@ -258,9 +260,11 @@ func TestASwitchCanBeUndoneAndForgetsTheBackupOfTheOtherCopy(t *testing.T) {
 			if node := c.check(true); node != step.to || !strings.HasPrefix(c.rows, step.rows) {
 				c.Errorf("the pod has %q on node %q, want %v", c.rows, node, step)
 			}
+			c.mu.Lock()
 			if volume, _ := c.volumeOf("data"); volume.Annotations[relocation.RestoredFrom] != "" {
 				c.Errorf("the copy on node %s counts as just restored", step.to)
 			}
+			c.mu.Unlock()
 		}
 	})
 }
