@@ -27,7 +27,7 @@ func saveVolumes(t *testing.T, l layout.Layout, pods archiver.Pods) (map[string]
 	t.Helper()
 	var saved bytes.Buffer
 	node := archiver.Live{Layout: l, Cluster: &config.Cluster{Node: "n"}, Pods: func() archiver.Pods { return pods }}
-	datatest.Check(t, node.WriteVolumes(t.Context(), &saved, true, nil))
+	datatest.Check(t, node.WriteVolumes(t.Context(), &saved, nil))
 	return datatest.FilesInArchive(t, l, &saved)
 }
 

@@ -136,13 +136,13 @@ func (s Live) offsiteFlags() settings.Values {
 	return settings.Settings{Backup: s.Offsite()}.Values().Only(isOffsiteFlag)
 }
 
-// WriteVolumes writes a backup of this node's volumes to w.
-func (s Live) WriteVolumes(ctx context.Context, w io.Writer, selective bool, request io.Reader) error {
+// WriteVolumes writes a selective backup of this node's volumes to w.
+func (s Live) WriteVolumes(ctx context.Context, w io.Writer, request io.Reader) error {
 	parent, err := repository.ReadParent(request)
 	if err != nil {
 		return err
 	}
-	return s.watching(ctx, w, s.volumeOptions(selective, parent), func(ctx context.Context, w io.Writer, options VolumeOptions) error {
+	return s.watching(ctx, w, s.volumeOptions(true, parent), func(ctx context.Context, w io.Writer, options VolumeOptions) error {
 		return WriteVolumes(ctx, w, s.Layout, s.info(), options)
 	})
 }

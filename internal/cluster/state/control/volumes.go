@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// HandleVolumes adds POST /volumes[?selective=true|?check=true] to mux. The write callback streams an archive of the
+// HandleVolumes adds POST /volumes[?check=true] to mux. The write callback streams a selective archive of the
 // node's volumes; if it fails, the client receives a truncated archive. The method is POST so that read-only RBAC access
 // to nodes/proxy does not expose volume data. The body is as for POST /backup.
-func HandleVolumes(mux *http.ServeMux, write func(ctx context.Context, w io.Writer, selective bool, known io.Reader) error) {
+func HandleVolumes(mux *http.ServeMux, write func(ctx context.Context, w io.Writer, known io.Reader) error) {
 	mux.HandleFunc("POST /volumes", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/zstd")
 		if r.URL.Query().Get("check") == "true" {
 			return
 		}
 		known := http.MaxBytesReader(w, r.Body, maxKnown)
-		err := write(r.Context(), impatientWriter{w, backupStallTimeout}, r.URL.Query().Get("selective") == "true", known)
+		err := write(r.Context(), impatientWriter{w, backupStallTimeout}, known)
 		if err != nil && r.Context().Err() == nil {
 			slog.Error("Failed to back up the volumes", "err", err)
 		}
@@ -50,6 +50,7 @@ func (c *Client) Volumes(ctx context.Context, known net.Buffers) (io.ReadCloser,
 		size += len(part)
 	}
 	timeout := time.AfterFunc(stallTimeout+time.Duration(size/slowestRate)*time.Second, func() { cancel(errStalled) })
+	// Nodes of build 280acc12 need the query.
 	//nolint:bodyclose // the caller closes it through stallReader
 	resp, err := c.send(ctx, http.MethodPost, "/volumes?selective=true", bodyOf(known))
 	timeout.Stop()
