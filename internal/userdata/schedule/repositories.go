@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,6 +24,8 @@ type knownRepository struct {
 	// Readers is a digest of who may know the password. If that changes, the schedule begins a new repository.
 	Readers   string      `json:"readers"`
 	Condemned []restic.ID `json:"condemned,omitempty"` // see restic.Guard
+	// PasswordSum is a digest of the file with the password, which no server can decrypt: from its upload, or else its first reading.
+	PasswordSum string `json:"passwordSum,omitempty"`
 	// Examined is the fingerprint with which the ledger's entries were last verified.
 	Examined string `json:"examined,omitempty"`
 	// Backups are those that rely on it. It is all that a leader of an earlier release records of that.
@@ -151,6 +154,7 @@ func snapshotOf(o Object, tree restic.ID) restic.Snapshot {
 // passwordName is the file from which users get the password for restic. A restore by proa finds it in the backup.
 const passwordName = "password"
 
+// storePassword writes that file, unless it is intact.
 func (r *round) storePassword(ctx context.Context, own *knownRepository) error {
 	recipients, err := ParseRecipients(r.Settings.Recipients)
 	if err != nil {
@@ -160,7 +164,13 @@ func (r *round) storePassword(ctx context.Context, own *knownRepository) error {
 	if len(recipients) > 0 {
 		name += ageSuffix
 	}
-	if _, err := files.Get(ctx, name, 0, 0); !isAbsent(err) {
+	switch stored, err := files.Get(ctx, name, 0, 0); {
+	case err == nil:
+		own.PasswordSum = cmp.Or(own.PasswordSum, digest(string(stored)))
+		if own.PasswordSum == digest(string(stored)) {
+			return nil
+		}
+	case !isAbsent(err):
 		return err
 	}
 
@@ -168,6 +178,7 @@ func (r *round) storePassword(ctx context.Context, own *knownRepository) error {
 	if err != nil {
 		return err
 	}
+	own.PasswordSum = digest(string(content))
 	return files.Put(ctx, name, content)
 }
 

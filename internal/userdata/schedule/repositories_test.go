@@ -481,6 +481,15 @@ var repositoryStories = map[string]func(*depot){
 		d.backUp()
 		d.want("1 3", "BackupDamaged")
 	},
+	"a corrupt password file is written again": func(d *depot) {
+		d.backUp()
+		password := d.password()
+		d.flip(d.glob("restic_*/password.age")[0])
+		d.backUp()
+		if d.password() != password {
+			d.Error("the file has another password")
+		}
+	},
 	"a damaged backup takes the place of no good one": func(d *depot) {
 		d.backUp()
 		d.backUp()
