@@ -51,7 +51,7 @@ type event struct {
 var kinds = map[string]schema.GroupVersionKind{
 	"namespaces": {Version: "v1", Kind: "Namespace"}, "nodes": {Version: "v1", Kind: "Node"}, "pods": {Version: "v1", Kind: "Pod"},
 	"persistentvolumes": {Version: "v1", Kind: "PersistentVolume"}, "persistentvolumeclaims": {Version: "v1", Kind: "PersistentVolumeClaim"},
-	"replicationcontrollers": {Version: "v1", Kind: "ReplicationController"},
+	"replicationcontrollers": {Version: "v1", Kind: "ReplicationController"}, "services": {Version: "v1", Kind: "Service"},
 }
 
 func newAPI() *api {

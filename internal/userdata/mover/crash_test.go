@@ -94,7 +94,9 @@ func backUp(t *testing.T) []byte {
 	datatest.Check(t, err)
 	defer db.Close()
 	for key, o := range objects {
-		_, err := db.Client().Put(t.Context(), path.Join("/registry", strings.Replace(key, "nodes/", "minions/", 1)), string(encode(o)))
+		value, err := asStored(o)
+		datatest.Check(t, err)
+		_, err = db.Client().Put(t.Context(), path.Join("/registry", strings.Replace(key, "nodes/", "minions/", 1)), string(value))
 		datatest.Check(t, err)
 	}
 
@@ -118,7 +120,7 @@ func (c *cluster) restore(backup []byte, overwrite bool) error {
 	p, cluster := c.command()
 	defer p.Stop()
 	result, err := selective.Restore(p.Context, repository.Backup{Archive: bytes.NewReader(backup)}, selective.Config{
-		Cluster: cluster, Objects: dynamic.NewForConfigOrDie(c.config(p)), Namespace: "shop",
+		Cluster: cluster, Objects: dynamic.NewForConfigOrDie(c.config(p)), Storage: storage{c.api, p}, Namespace: "shop",
 		Overwrite: overwrite, SetAside: func(*unstructured.Unstructured) error { return nil },
 	})
 	if err == nil && len(result.Failed) > 0 {

@@ -83,7 +83,7 @@ func (c *cluster) restoreOnB(backup []byte, change func(*selective.Config)) erro
 	p, cluster := c.command()
 	defer p.Stop()
 	config := selective.Config{
-		Cluster: cluster, Objects: dynamic.NewForConfigOrDie(c.config(p)), Namespace: "shop", ToNode: "b",
+		Cluster: cluster, Objects: dynamic.NewForConfigOrDie(c.config(p)), Storage: storage{c.api, p}, Namespace: "shop", ToNode: "b",
 		SetAside: func(*unstructured.Unstructured) error { return nil },
 	}
 	if change != nil {
