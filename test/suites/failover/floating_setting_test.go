@@ -121,7 +121,7 @@ func TestCopiesDoNotStealTheFloatingIP(t *testing.T) {
 	s.AwaitOutput(rehearsal, "proa status", floatingIP+" is on "+original.Name)
 
 	s.Note("an agent that joins at the floating IP outlasts it")
-	s.Must(s.Agent, s.PrintJoin(rehearsal, "proa token create"))
+	s.Must(s.Agent, site.PrintedJoin.FindString(s.Must(rehearsal, "proa token create", floatingIP)))
 	s.Must(rehearsal, "proa up --reset=floating-ip")
 	s.AwaitOutput(s.Agent, "proa status", "(ready)", "https://"+rehearsal.Addr.String())
 }
