@@ -79,7 +79,7 @@ func (n *Network) followStandings(ctx context.Context, components *errgroup.Grou
 func (f *standingFollower) run(ctx context.Context) {
 	var peers []liveness.Peer
 	var accused []string
-	var reported string
+	reported := f.firstReport
 	for {
 		view, viewChanged := f.liveness.View()
 		f.proxy.SetStandings(withStopping(view.Lost, peers), slices.Contains(accused, f.cfg.Cluster.Node))

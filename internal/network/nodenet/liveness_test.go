@@ -1,15 +1,20 @@
 package nodenet
 
 import (
+	"context"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/kube/standing"
+	"github.com/proa-project/proa/internal/network/liveness"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/proxy"
 )
 
 var routedPeers = map[string]podnet.Peer{
@@ -44,5 +49,20 @@ func TestBusiestSumsTheConnectionsToEachNode(t *testing.T) {
 	}
 	if got, want := busiest(connections, routedPeers), []string{"b", "a"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAReportThatLapsesDuringStartupIsTakenBack(t *testing.T) {
+	monitor := liveness.New(liveness.Config{File: filepath.Join(t.TempDir(), "missing")})
+	n := &Network{liveness: monitor, proxy: &proxy.Proxy{}, firstReport: "a=silent"}
+	n.cfg.Cluster = &config.Cluster{Node: "self"}
+	report := n.firstReport
+	f := &standingFollower{Network: n, announce: func(_, value string) { report = value }}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	f.run(ctx)
+	if report != "" {
+		t.Errorf("the Node still reports %q", report)
 	}
 }

@@ -84,6 +84,8 @@ type Network struct {
 	ranges atomic.Pointer[rangeFollower]
 
 	liveness *liveness.Monitor
+	// firstReport is the one from before a restart, with which the node registers.
+	firstReport string
 
 	hostAddresses []netip.Addr // at startup
 	floatingIP    netip.Addr   // StartServices sets it
@@ -124,6 +126,8 @@ func Open(c Config) (n *Network, err error) {
 	n.liveness = liveness.New(liveness.Config{
 		Node: c.Cluster.Node, Addr: c.Cluster.NodeAddr(), File: filepath.Join(c.Layout.Run, "liveness.json"), Log: c.Log,
 	})
+	view, _ := n.liveness.View()
+	n.firstReport = view.Report.String()
 	n.Chain = &chain.Plugin{StateDir: c.Layout.CNI(), Log: c.Log}
 	n.Plugins, err = cni.New(cni.Config{
 		ConfDir: c.CNI.ConfDir, PluginDirs: c.CNI.PluginDirs, StateDir: c.Layout.CNI(), PodCIDRs: c.Cluster.PodRanges(), Log: c.Log,
@@ -158,8 +162,8 @@ func (n *Network) Annotations(podRange PodRange) map[string]string {
 	if n.cfg.Cluster.Network.RequireEncryption {
 		annotations[nodemeta.PodEncryption] = nodemeta.EncryptionRequired
 	}
-	if view, _ := n.liveness.View(); len(view.Report) > 0 { // from before a restart
-		annotations[standing.ReportAnnotation] = view.Report.String()
+	if n.firstReport != "" {
+		annotations[standing.ReportAnnotation] = n.firstReport
 	}
 	if !n.cfg.Agent {
 		annotations[nodemeta.LoadBalancers] = nodemeta.Scope(n.cfg.Cluster.PublicLoadBalancers())
