@@ -11,16 +11,20 @@ import (
 )
 
 // otherHostServes reports whether the cluster has a working node on another host. A local node does not know its own
-// server, so for it that takes two nodes that are not local.
+// server, so for it that takes two nodes that are not local. One of those may have announced its stop already.
 func otherHostServes(self string, nodes []*v1.Node, isSilent func(string) bool) bool {
-	hosts := 0
+	hosts, serving := 0, 0
 	for _, n := range nodes {
-		works := nodemeta.IsReady(n) && !standing.IsStopping(n) && !isSilent(n.Name)
-		if n.Labels[nodemeta.LocalNode] == "" && (n.Name == self || works) {
-			hosts++
+		responds := nodemeta.IsReady(n) && !isSilent(n.Name)
+		if n.Labels[nodemeta.LocalNode] != "" || n.Name != self && !responds {
+			continue
+		}
+		hosts++
+		if n.Name != self && !standing.IsStopping(n) {
+			serving++
 		}
 	}
-	return hosts >= 2
+	return hosts >= 2 && serving >= 1
 }
 
 // survey reports whether any Service has ready pods both on this node and on one that can take over, and whether the

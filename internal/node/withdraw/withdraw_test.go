@@ -106,3 +106,24 @@ func TestAStopWaitsOnlyForTrafficThatCanMove(t *testing.T) {
 		})
 	}
 }
+
+func TestALocalNodeWithdrawsAfterItsServer(t *testing.T) {
+	node := func(name string) *v1.Node {
+		n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		n.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}
+		return n
+	}
+	local, server, other := node("local"), node("server"), node("other")
+	local.Labels = map[string]string{nodemeta.LocalNode: "true"}
+	expect := func(want bool, situation string, nodes ...*v1.Node) {
+		if got := otherHostServes("local", nodes, func(string) bool { return false }); got != want {
+			t.Errorf("%s: got %v, want %v", situation, got, want)
+		}
+	}
+
+	expect(false, "one host", local, server)
+	server.Annotations = map[string]string{standing.StopAnnotation: standing.StopNotice(server)}
+	expect(true, "its server stops", local, server, other)
+	other.Annotations = server.Annotations
+	expect(false, "all hosts stop", local, server, other)
+}
