@@ -96,7 +96,7 @@ func TestAccusedPutsTheMostReportedFirst(t *testing.T) {
 }
 
 func TestAnEndpointsNodeNameOverridesItsAddress(t *testing.T) {
-	table := Table{"a": {Silent, []netip.Prefix{netip.MustParsePrefix("10.42.1.0/24")}}}
+	table := Table{"a": {Standing: Silent, Ranges: []netip.Prefix{netip.MustParsePrefix("10.42.1.0/24")}}}
 	inside := netip.MustParseAddr("10.42.1.7")
 	got := []Standing{table.Of("a", netip.Addr{}), table.Of("", inside), table.Of("b", inside), table.Of("", netip.MustParseAddr("10.42.2.7"))}
 	if want := []Standing{Silent, Silent, Good, Good}; !slices.Equal(got, want) {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 )
 
 // Standing is a node's fitness for traffic. A lower value is better.
@@ -31,11 +32,13 @@ type Entry struct {
 	Standing Standing
 	// Ranges have the addresses that are known to be on the node.
 	Ranges []netip.Prefix
+	// SilentSince is when a Silent node missed its first probe.
+	SilentSince time.Time
 }
 
 // Equal reports whether two entries are the same.
 func (e Entry) Equal(o Entry) bool {
-	return e.Standing == o.Standing && slices.Equal(e.Ranges, o.Ranges)
+	return e.Standing == o.Standing && slices.Equal(e.Ranges, o.Ranges) && e.SilentSince.Equal(o.SilentSince)
 }
 
 // Table has the nodes whose standing is not Good, by name. It must not be modified once it is shared.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/network/netdump"
@@ -24,6 +25,7 @@ const tries = 5
 // field is the source address of replies.
 type Flow struct {
 	TCP    bool
+	Open   bool // true for a TCP connection that is past its first SYN
 	From   netip.AddrPort
 	To     netip.AddrPort
 	ToNode bool // true if the destination (the To field) is an address of this host
@@ -81,8 +83,10 @@ func (f filter) MatchConntrackFlow(entry *netlink.ConntrackFlow) bool {
 	if protocol != unix.IPPROTO_UDP && protocol != unix.IPPROTO_TCP || !to.IsValid() {
 		return false
 	}
+	tcp, _ := entry.ProtoInfo.(*netlink.ProtoInfoTCP)
 	return f.matches(Flow{
 		TCP:    protocol == unix.IPPROTO_TCP,
+		Open:   protocol == unix.IPPROTO_TCP && (tcp == nil || tcp.State != nl.TCP_CONNTRACK_SYN_SENT),
 		From:   netip.AddrPortFrom(addrOf(entry.Forward.SrcIP), entry.Forward.SrcPort),
 		To:     netip.AddrPortFrom(to, entry.Forward.DstPort),
 		ToNode: f.node[to],

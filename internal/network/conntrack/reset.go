@@ -39,7 +39,7 @@ func End(ipv6 bool, matches func(Flow) bool) error {
 		}
 		tcp, _ := entry.ProtoInfo.(*netlink.ProtoInfoTCP)
 		switch {
-		case !f.TCP, tcp != nil && tcp.State == nl.TCP_CONNTRACK_SYN_SENT && f.IsTranslated():
+		case !f.TCP, !f.Open && f.IsTranslated():
 			return true
 		case tcp == nil || tcp.State != nl.TCP_CONNTRACK_TIME_WAIT && tcp.State != nl.TCP_CONNTRACK_CLOSE:
 			open[f] = entry

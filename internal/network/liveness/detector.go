@@ -53,6 +53,7 @@ func newDetector(self string, known []*peer, now time.Time) *detector {
 	for _, p := range known {
 		p.known = true
 		p.since = now
+		p.firstMiss = now // it may have returned meanwhile
 		d.byName[p.Name] = p
 		peers = append(peers, p.Peer)
 	}
@@ -179,7 +180,7 @@ func (d *detector) updateView() {
 			continue
 		}
 		d.lost = append(d.lost, p)
-		d.view.Lost[p.Name] = standing.Entry{Standing: p.Standing, Ranges: p.Ranges}
+		d.view.Lost[p.Name] = p.entry()
 
 		// What a node has seen while it was cut off says nothing about the others.
 		if d.view.CutOff {

@@ -281,3 +281,28 @@ func TestAFailureAmongAThousandNodes(t *testing.T) {
 		}
 	})
 }
+
+func TestASilenceIsDatedFromItsFirstLostProbe(t *testing.T) {
+	simulate(t, 3, 3, func(w *world) {
+		observer, victim := w.hosts[0], w.last()
+		expect := func(from time.Time) {
+			if got := observer.detector.view.Lost[victim.Name].SilentSince.Sub(from); got < 0 || got > roundPeriod+tick {
+				w.Errorf("the silence is dated %v after its start, want at most one round", got)
+			}
+		}
+		for range 2 { // the second is a relapse
+			began := w.now
+			victim.off = true
+			w.run(required)
+			expect(began)
+
+			restarted := w.now
+			w.restart(observer)
+			w.run(target)
+			expect(restarted)
+
+			victim.off = false
+			w.run(target)
+		}
+	})
+}

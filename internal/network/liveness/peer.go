@@ -57,6 +57,7 @@ type peer struct {
 	missed     int       // probes since the last reply
 	due        time.Time // when the last probe counts as lost
 	since      time.Time // of the standing
+	firstMiss  time.Time // when the first of the missed probes was sent
 	lossyUntil time.Time
 	doubt      int // while it is positive, the standing is not reported
 }
@@ -83,12 +84,23 @@ func (p *peer) probed(now time.Time) {
 	p.missed++
 	switch {
 	case p.missed == 1:
+		if p.Standing != standing.Silent {
+			p.firstMiss = now
+		}
 		p.due = now.Add(roundPeriod)
 	case p.missed <= cleanMisses:
 		p.due = now.Add(cleanRetry)
 	default:
 		p.due = now.Add(lossyRetry)
 	}
+}
+
+func (p *peer) entry() standing.Entry {
+	e := standing.Entry{Standing: p.Standing, Ranges: p.Ranges}
+	if p.Standing == standing.Silent {
+		e.SilentSince = p.firstMiss
+	}
+	return e
 }
 
 // isAwaited reports whether the peer must respond to keep its standing.

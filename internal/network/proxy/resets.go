@@ -8,7 +8,9 @@ import (
 	"github.com/google/nftables"
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/standing"
 	"github.com/proa-project/proa/internal/network/conntrack"
 	"github.com/proa-project/proa/internal/network/nft"
@@ -19,6 +21,9 @@ const (
 	// least sweepPause apart, and sweepPace times as long as they take.
 	sweepPause = 500 * time.Millisecond
 	sweepPace  = 20
+
+	// Open connections outlast a silence of up to openGrace, such as a VM's live migration.
+	openGrace = 2 * time.Second
 
 	// An API server that has left the Service "kubernetes" has apiGrace to finish its requests. Its remaining connections
 	// are reset, because a server that hangs would keep its watches open. It is forgotten after apiMemory.
@@ -43,19 +48,25 @@ type resets struct {
 	apiServers map[netip.AddrPort]time.Time
 	due        bool
 	notBefore  time.Time
-	timer      *time.Timer // triggers a sync
+	swept      time.Time
+	timer      *time.Timer // triggers a sync after notBefore
+	graceTimer *time.Timer // triggers one at the end of a node's openGrace
 }
 
 func newResets(sync func()) resets {
 	r := resets{nodeOf: map[netip.Addr]string{}, apiServers: map[netip.AddrPort]time.Time{}, timer: time.AfterFunc(time.Hour, sync)}
 	r.timer.Stop()
+	r.graceTimer = time.AfterFunc(time.Hour, sync)
+	r.graceTimer.Stop()
 	return r
 }
 
 // losses decides which flows are ended.
 type losses struct {
 	standings standing.Table
-	nodeOf    map[netip.Addr]string
+	// overdue has the silent nodes whose openGrace has ended.
+	overdue standing.Table
+	nodeOf  map[netip.Addr]string
 	// replaced has the silent endpoints. The value is true if all their Services have others.
 	replaced    map[socket]bool
 	departedAPI map[netip.AddrPort]bool
@@ -63,10 +74,12 @@ type losses struct {
 
 // ends reports whether a flow leads to a silent node in vain. One that has no alternative survives a short outage.
 func (l losses) ends(m *model, f conntrack.Flow) bool {
+	addr := f.Answer.Addr()
+	isSilent := l.standings.Of(l.nodeOf[addr], addr) == standing.Silent
+	isLost := isSilent && (!f.Open || l.overdue.Of(l.nodeOf[addr], addr) == standing.Silent)
 	if !f.IsTranslated() { // as from an Ingress controller
-		return f.TCP && f.From.Port() >= firstClientPort && l.replaced[socket{f.To, true}]
+		return isLost && f.TCP && f.From.Port() >= firstClientPort && l.replaced[socket{f.To, true}]
 	}
-	isSilent := l.standings.Of(l.nodeOf[f.Answer.Addr()], f.Answer.Addr()) == standing.Silent
 	if !isSilent && !l.departedAPI[f.Answer] {
 		return false
 	}
@@ -77,7 +90,18 @@ func (l losses) ends(m *model, f conntrack.Flow) bool {
 	}
 	owner := m.claims[at][0]
 	hasOthers := owner.action.chain() != "" && !m.services[owner.service].Stranded[at]
-	return hasOthers && (isSilent || owner.service == apiService)
+	return hasOthers && (isLost || owner.service == apiService) // an Ingress controller needs its watch at once
+}
+
+// nextGraceEnd returns the first time after t at which a silent node's openGrace ends.
+func nextGraceEnd(nodes standing.Table, t time.Time) (next time.Time, found bool) {
+	for _, e := range nodes {
+		if end := e.SilentSince.Add(openGrace); e.Standing == standing.Silent && end.After(t) && (!found || end.Before(next)) {
+			next = end
+			found = true
+		}
+	}
+	return next, found
 }
 
 // addService records a Service's endpoints on silent nodes.
@@ -123,6 +147,13 @@ func (p *Proxy) prepareResets(changed bool, now time.Time) {
 		}
 	}
 
+	if end, found := nextGraceEnd(p.node.Standings, r.swept); found && !now.Before(end) {
+		changed = true
+	}
+	if end, found := nextGraceEnd(p.node.Standings, now); found {
+		r.graceTimer.Reset(end.Sub(now))
+	}
+
 	anySilent := p.node.Standings.Has(standing.Silent)
 	anyDeparted := len(r.departedAPI(now)) > 0
 	r.due = anySilent && (r.due || changed) || anyDeparted
@@ -163,6 +194,7 @@ func (p *Proxy) sweep(now time.Time) {
 		}
 	}
 	r.due = false
+	r.swept = now
 	r.notBefore = time.Now().Add(max(sweepPause, sweepPace*time.Since(began)))
 
 	maps.DeleteFunc(r.apiServers, func(_ netip.AddrPort, left time.Time) bool {
@@ -176,15 +208,9 @@ func (p *Proxy) sweep(now time.Time) {
 
 func (p *Proxy) findLosses(now time.Time) losses {
 	l := losses{standings: p.node.Standings, nodeOf: p.resets.nodeOf, replaced: map[socket]bool{}, departedAPI: p.resets.departedAPI(now)}
+	l.overdue = maps.Clone(l.standings)
+	maps.DeleteFunc(l.overdue, func(_ string, e standing.Entry) bool { return now.Before(e.SilentSince.Add(openGrace)) })
 
-	// A CNI plugin may have given a lost pod's address to another node.
-	for _, o := range p.slices.List() {
-		for _, e := range o.(*discovery.EndpointSlice).Endpoints {
-			if one, ok := endpointAt(&e, 0); ok && one.node != "" {
-				delete(l.nodeOf, one.at.Addr())
-			}
-		}
-	}
 	services := map[string]bool{}
 	for _, key := range p.servicesOn(l.standings) {
 		if !services[key] {
@@ -192,7 +218,34 @@ func (p *Proxy) findLosses(now time.Time) losses {
 			l.addService(p.slicesOf(key))
 		}
 	}
+
+	// A CNI plugin may have given a lost pod's address to another node, and a node can claim any address for its pods.
+	for _, addr := range p.livingAddresses() {
+		delete(l.nodeOf, addr)
+	}
 	return l
+}
+
+// livingAddresses returns the addresses of the nodes that are not silent, and of their endpoints.
+func (p *Proxy) livingAddresses() (addrs []netip.Addr) {
+	responds := func(node string) bool { return node != "" && p.node.Standings[node].Standing != standing.Silent }
+	for _, o := range p.slices.List() {
+		for _, e := range o.(*discovery.EndpointSlice).Endpoints {
+			if one, ok := endpointAt(&e, 0); ok && responds(one.node) {
+				addrs = append(addrs, one.at.Addr())
+			}
+		}
+	}
+
+	nodes, _ := p.nodes.List(labels.Everything()) // an in-memory lister never fails
+	for _, n := range nodes {
+		if responds(n.Name) {
+			addrs = append(addrs, nodemeta.ClusterAddresses(n)...)
+			addrs = append(addrs, nodemeta.Addresses(n, v1.NodeInternalIP)...)
+			addrs = append(addrs, nodemeta.Addresses(n, v1.NodeExternalIP)...)
+		}
+	}
+	return addrs
 }
 
 // resetHooks are the base chains with conntrack.ResetRule. They cost every packet, so they exist only while needed.

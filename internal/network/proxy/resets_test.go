@@ -10,10 +10,12 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/standing"
@@ -24,6 +26,7 @@ import (
 type outage struct {
 	*tables
 	proxy  *Proxy
+	nodes  cache.Indexer
 	client string
 	now    time.Time
 }
@@ -37,12 +40,13 @@ var (
 func newOutage(t *testing.T) *outage {
 	o := &outage{tables: newTables(t, 3), now: time.Now()}
 	o.client = o.Pods[0]
+	o.nodes = cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
 	o.proxy = &Proxy{
 		config: Config{Log: slog.New(slog.NewTextHandler(t.Output(), nil))}, models: o.models,
 		slices: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{byService: func(o any) ([]string, error) {
 			return []string{serviceOf(o)}, nil
 		}}),
-		resets: newResets(func() {}),
+		nodes: corelisters.NewNodeLister(o.nodes), resets: newResets(func() {}),
 	}
 	o.Serve(o.Pods[2], "other", ":80")
 
@@ -79,10 +83,14 @@ func (o *outage) set(s *v1.Service, endpoints ...string) {
 	for _, m := range o.models {
 		m.setService(keyOf(s), s.Name, Compile(s, all, o.node))
 	}
+	o.sync(true)
+}
 
+func (o *outage) sync(changed bool) {
+	o.Helper()
 	o.proxy.node = o.node
 	o.proxy.resets.notBefore = time.Time{}
-	o.proxy.prepareResets(true, o.now)
+	o.proxy.prepareResets(changed, o.now)
 	o.Within(o.Path, func() error {
 		err := errors.Join(apply(o.filter, o.models)...)
 		o.proxy.sweep(o.now)
@@ -93,7 +101,13 @@ func (o *outage) set(s *v1.Service, endpoints ...string) {
 // lose makes the first endpoint drop all packets, and its node silent.
 func (o *outage) lose() {
 	o.inLostPod("add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in th dport 80 drop")
-	o.node.Standings = standing.Table{"lost": {Standing: standing.Silent}}
+	o.node.Standings = standing.Table{"lost": {Standing: standing.Silent, SilentSince: o.now.Add(-openGrace)}}
+}
+
+// loseJustNow is lose at the start of the grace period.
+func (o *outage) loseJustNow() {
+	o.lose()
+	o.node.Standings = standing.Table{"lost": {Standing: standing.Silent, SilentSince: o.now}}
 }
 
 func (o *outage) inLostPod(rules string) {
@@ -195,7 +209,7 @@ func TestPendingConnectionsAndUDPFlowsMoveToAnotherEndpoint(t *testing.T) {
 	web, dns := service("web", "10.43.0.5"), service("dns", "10.43.0.6", overUDP)
 	o.set(web, lostAddrs...)
 	o.set(dns, lostAddrs...)
-	o.lose()
+	o.loseJustNow()
 
 	var udp net.Conn
 	var tcp int
@@ -246,5 +260,71 @@ func TestConnectionsToAnAPIServerThatHasLeftAreResetAfterAGracePeriod(t *testing
 	o.set(api, otherAddrs...)
 	if o.models[0].resetting {
 		t.Error("the chains that reset connections remain")
+	}
+}
+
+func TestOpenConnectionsOutlastAPauseOfTheirHost(t *testing.T) {
+	o := newOutage(t)
+	api, web := service("kubernetes", "10.43.0.1"), service("web", "10.43.0.5")
+	api.Namespace = "default"
+	o.set(api, lostAddrs...)
+	o.set(web, lostAddrs...)
+	watch := o.connect(o.client, "10.43.0.1:80")
+	conns := []net.Conn{o.connect(o.client, "10.43.0.5:80"), o.connect(o.client, netnstest.PodAddr(1)+":80")}
+
+	o.loseJustNow()
+	o.now = o.now.Add(openGrace - time.Millisecond)
+	o.set(api, bothAddrs...)
+	o.set(web, bothAddrs...)
+	o.expectReset(watch)
+	o.inLostPod("delete table inet cut")
+	for _, conn := range conns {
+		o.expectEcho(conn)
+	}
+
+	o.now = o.now.Add(time.Millisecond)
+	o.sync(false)
+	o.expectReset(conns...)
+}
+
+func TestTheEndOfEachNodesGracePeriodTriggersASync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		synced := make(chan time.Time)
+		p := &Proxy{
+			slices: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{byService: cache.MetaNamespaceIndexFunc}),
+			resets: newResets(func() { synced <- time.Now() }),
+		}
+		p.node.Standings = standing.Table{
+			"first":  {Standing: standing.Silent, SilentSince: time.Now().Add(-time.Second)},
+			"second": {Standing: standing.Silent, SilentSince: time.Now()},
+		}
+		for _, node := range []string{"first", "second"} {
+			p.prepareResets(false, time.Now())
+			if got := (<-synced).Sub(p.node.Standings[node].SilentSince); got != openGrace {
+				t.Errorf("%s: got a sync after %v of silence, want %v", node, got, openGrace)
+			}
+		}
+	})
+}
+
+func TestASilentNodeCannotEndConnectionsToAnothersAddress(t *testing.T) {
+	victim := netnstest.PodAddr(1)
+	for name, own := range map[string]func(*outage){
+		"of a pod": func(o *outage) { o.set(service("db", "10.43.0.6"), victim+"@other") },
+		"of a host": func(o *outage) {
+			n := &v1.Node{Status: v1.NodeStatus{Addresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: victim}}}}
+			n.Name = "other"
+			_ = o.nodes.Add(n) // it has a name
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOutage(t)
+			own(o)
+			direct := o.connect(o.client, victim+":80")
+
+			o.node.Standings = standing.Table{"lost": {Standing: standing.Silent}}
+			o.set(service("web", "10.43.0.5"), bothAddrs...)
+			o.expectEcho(direct)
+		})
 	}
 }
