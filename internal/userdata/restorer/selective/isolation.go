@@ -89,6 +89,10 @@ func (c *isolation) apply(items []*item) []*item {
 	if c.doubt != "" {
 		c.warnings = append(c.warnings, "the copy's workloads are scaled to zero: "+c.doubt)
 	}
+	if referrers := referrersTo(c.original, items); len(referrers) > 0 {
+		c.warnings = append(c.warnings, fmt.Sprintf("without its NetworkPolicy, the copy would use the Services of %s that these name: %s",
+			c.original, strings.Join(referrers, ", ")))
+	}
 	if len(custom) > 0 {
 		c.warnings = append(c.warnings, "operators outside the copy are not isolated, and act on its "+strings.Join(sets.List(custom), ", "))
 	}
