@@ -10,6 +10,7 @@
 #   setup.sh kernel-tools     the commands that list processes, links and packet filters
 #   setup.sh busybox          a static busybox, of which images are made
 #   setup.sh traefik          the ingress addon's version, built from its Go module, in bin/traefik
+#   setup.sh operators        CloudNativePG and cert-manager, built from their Go modules, in bin/operators
 #   setup.sh helm             Helm from conda-forge, in bin/helm
 #   setup.sh kustomize        Kustomize from conda-forge, in bin/kustomize
 #   setup.sh spark            Java, and Spark 3 and 4 from conda-forge, in bin/spark3 and bin/spark4
@@ -67,7 +68,7 @@ for what in "$@"; do
     sshd) want ssh openssh-client; want sshd openssh-server; services[openssh-server]=ssh ;;
     igzip) want igzip isal ;;
     redis-server) want redis-server; services[redis-server]=redis-server ;;
-    busybox | current-restic | debian-archive-keyring | etcd-server | helm | kubernetes | kustomize | runsc | seaweedfs | traefik) ;; # below
+    busybox | current-restic | debian-archive-keyring | etcd-server | helm | kubernetes | kustomize | operators | runsc | seaweedfs | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -144,6 +145,7 @@ for what in "$@"; do
     helm) from_conda helm helm kubernetes-helm=4.2.0 ;;
     kubernetes) [ -n "${KUBERNETES_BIN:-}" ] || from_conda kubernetes kubelet kubernetes-{server,node,client}=1.34.3 etcd coredns ;;
     kustomize) from_conda kustomize kustomize kustomize=5 ;;
+    operators) "$(dirname "$0")/operators.sh" ;;
     seaweedfs) from_conda seaweedfs weed seaweedfs=4.18 ;;
     spark)
       from_conda spark3 spark-submit --no-deps pyspark=3.5.5

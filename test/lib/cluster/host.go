@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proa-project/proa/internal/config/layout"
@@ -168,13 +169,22 @@ func (h *Host) Listen(addr string) (net.Listener, error) { return h.init.listen(
 
 // Client returns an administrator's client for the server on this host, at its current address.
 func (h *Host) Client() (kubernetes.Interface, error) {
+	config, err := h.ClientConfig()
+	if err != nil {
+		return nil, err
+	}
+	return kubernetes.NewForConfig(config)
+}
+
+// ClientConfig returns the configuration of Client.
+func (h *Host) ClientConfig() (*rest.Config, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", h.lab.Path(filepath.Join(h.Data(), "kubeconfig")))
 	if err != nil {
 		return nil, err
 	}
 	config.Host, config.ServerName = "https://"+netip.AddrPortFrom(h.Addr, 6443).String(), "kubernetes"
 	config.QPS, config.Dial, config.Proxy = -1, h.lab.Dial, direct
-	return kubernetes.NewForConfig(config)
+	return config, nil
 }
 
 func direct(*http.Request) (*url.URL, error) { return nil, nil }

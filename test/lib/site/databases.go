@@ -187,7 +187,7 @@ func (s *Shop) VolumesFlag() string {
 }
 
 // Share writes a file into the working directory of all commands.
-func (s *Shop) Share(name string, content []byte) {
+func (s *Site) Share(name string, content []byte) {
 	s.Check(os.WriteFile(s.Lab.Path(filepath.Join(s.Lab.Shared(), name)), content, 0o644))
 }
 

@@ -7,6 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	tools := []string{"seaweedfs", "current-restic"}
+	tools := []string{"seaweedfs", "current-restic", "helm", "operators"}
 	suite.Main(m, suite.Needs{Tools: tools, Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
 }
