@@ -7,5 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Main(m, suite.Needs{Tools: []string{"traefik"}, Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
+	tools := []string{"traefik", "operators"}
+	suite.Main(m, suite.Needs{Tools: tools, Targets: append(suite.Cluster, suite.PreviousTarget), Isolation: true})
 }
