@@ -188,6 +188,7 @@ bin/kind/%/kind: | setup
 # ONLY=density runs 500 pods on this host.
 # ONLY=scale compares with upstream's control plane on simulated nodes, and ONLY=workloads times proa alone there; NODES=n and PODS=n set the size.
 # ONLY=driver compares `proa up --driver docker` with a plain start of the container.
+# ONLY=copy measures the CPU time of a copy of a template.
 # ONLY=churn measures the memory retained after 1,800 pods.
 # ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
 # ONLY=backup compares with restic, ONLY=images with podman and containerd, and ONLY=tools cp, port-forward, Helm and DNS with Kubernetes.

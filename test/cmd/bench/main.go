@@ -156,6 +156,7 @@ var parts = []part{
 	{name: "pull", measure: pullLimits, onRequest: true},
 	{name: "cache", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.cachedPods(ctx, o) }, onRequest: true},
 	{name: "template", measure: func(ctx context.Context, b *bench, o options) ([]Result, error) { return b.templates(ctx, o) }, onRequest: true},
+	{name: "copy", measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.copyCPU(ctx) }, onRequest: true},
 	{
 		name: "churn", onRequest: true, fresh: true,
 		measure: func(ctx context.Context, b *bench, _ options) ([]Result, error) { return b.churn(ctx) },

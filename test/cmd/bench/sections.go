@@ -53,6 +53,7 @@ func (r Report) sections() (found []section) {
 		{title: "The limits of a pull", method: pullMethod, parts: []string{"pull"}},
 		{title: "The image cache", method: cacheMethod, parts: []string{"cache"}},
 		{title: "Copies of a template", method: templateMethod, parts: []string{"template"}},
+		{title: "The CPU time of a copy", method: copyCPUMethod, parts: []string{"copy"}},
 		{title: "Many pods on one node", method: densityMethod, parts: []string{"density"}},
 		{title: "Diagnosing 5,000 pods", method: whyMethod, parts: []string{"why"}},
 		{title: "Workloads on simulated nodes", method: workloadsMethod, parts: []string{"workloads"}},

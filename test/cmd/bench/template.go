@@ -28,15 +28,22 @@ var templateMethod = fmt.Sprintf("The template has %d CRDs of %d fields, a webho
 // templateBench compares copies of a prepared cluster with preparing another.
 type templateBench struct {
 	dir, archive, manifest string
+	pods                   int
 	containers             []string // IDs in the template, which a copy's status must not have
 }
 
-func (b *bench) templates(ctx context.Context, o options) (results []Result, err error) {
-	t := &templateBench{dir: filepath.Dir(b.cluster.Data)}
+func (b *bench) newTemplateBench(ctx context.Context, pods int) (t *templateBench, err error) {
+	t = &templateBench{dir: filepath.Dir(b.cluster.Data), pods: pods}
 	if t.archive, err = writeTemplateImage(ctx, t.dir); err != nil {
 		return nil, err
 	}
-	if t.manifest, err = templateManifest(); err != nil {
+	t.manifest, err = templateManifest(pods)
+	return t, err
+}
+
+func (b *bench) templates(ctx context.Context, o options) (results []Result, err error) {
+	t, err := b.newTemplateBench(ctx, templatePods)
+	if err != nil {
 		return nil, err
 	}
 	_, err = t.withClusters(ctx, 1, func(ctx context.Context, base *cluster.Cluster) (err error) {
@@ -151,8 +158,8 @@ func (t *templateBench) check(ctx context.Context, c *cluster.Cluster) (containe
 			}
 		}
 	}
-	if len(containers) != templatePods {
-		return nil, fmt.Errorf("%d of %d pods are Ready in %s", len(containers), templatePods, c.Data)
+	if len(containers) != t.pods {
+		return nil, fmt.Errorf("%d of %d pods are Ready in %s", len(containers), t.pods, c.Data)
 	}
 	response, _ := client.Discovery().RESTClient().Post().AbsPath("/apis/bench.example.org/v1/namespaces/default/kind0s").
 		Body([]byte(`{"apiVersion": "bench.example.org/v1", "kind": "Kind0", "metadata": {"name": "a"}}`)).DoRaw(ctx)

@@ -68,7 +68,7 @@ webhooks:
 `
 
 // templateManifest returns the objects that the template has.
-func templateManifest() (string, error) {
+func templateManifest(pods int) (string, error) {
 	var manifest, fields strings.Builder
 	for i := range templateFields {
 		fmt.Fprintf(&fields, "field%d: {type: string, description: %q}, ", i, strings.Repeat("Describes the field. ", 5))
@@ -80,7 +80,7 @@ func templateManifest() (string, error) {
 	fmt.Fprintf(&manifest, templateOthers, base64.StdEncoding.EncodeToString(certificate), base64.StdEncoding.EncodeToString(key))
 	const serve = "trap exit TERM; httpd -f -p 443 -h /data & wait"
 	fmt.Fprintf(&manifest, templateDeployment, "hook", 1, "secret: {secretName: tls}", "/tls", "exec /webhook")
-	fmt.Fprintf(&manifest, templateDeployment, "web", templatePods-2, "emptyDir: {}", "/data", serve)
+	fmt.Fprintf(&manifest, templateDeployment, "web", pods-2, "emptyDir: {}", "/data", serve)
 	fmt.Fprintf(&manifest, templateDeployment, "store", 1, "persistentVolumeClaim: {claimName: data}", "/data", "[ -e /data/f ] || head -c 10485760 /dev/urandom >/data/f; "+serve)
 	return manifest.String(), err
 }
