@@ -117,7 +117,7 @@ lint() {
 }
 
 take "$root" "$tags"
-lint "$root" "$tags,seccomp,runc_nocriu"
+lint "$root" "$tags,seccomp"
 for platform in darwin/arm64 windows/amd64 linux/arm64; do
   lint "$root" "$tags" GOOS=${platform%/*} GOARCH=${platform#*/} CGO_ENABLED=0
 done

@@ -21,6 +21,7 @@
 #   setup.sh dockerd          Debian 13's Docker, unpacked in bin/docker so that no service starts
 #   setup.sh firewalls        ufw and firewalld, both disabled, and Debian 13's firewalld, unpacked in bin/firewalld
 #   setup.sh runsc            Debian 13's gVisor, unpacked in bin/runsc
+#   setup.sh criu             Debian 13's CRIU, unpacked in bin/criu, where the script criu runs it
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -68,7 +69,7 @@ for what in "$@"; do
     sshd) want ssh openssh-client; want sshd openssh-server; services[openssh-server]=ssh ;;
     igzip) want igzip isal ;;
     redis-server) want redis-server; services[redis-server]=redis-server ;;
-    busybox | current-restic | debian-archive-keyring | etcd-server | helm | kubernetes | kustomize | operators | runsc | seaweedfs | traefik) ;; # below
+    busybox | criu | current-restic | debian-archive-keyring | etcd-server | helm | kubernetes | kustomize | operators | runsc | seaweedfs | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -87,7 +88,7 @@ fi
 if [[ " $* " = *" cross "* && ! -e /usr/aarch64-linux-gnu/include/stdlib.h ]]; then
   missing+=(libc6-dev-arm64-cross)
 fi
-if [[ " $* " =~ \ (test|dockerd|etcd-server|firewalls|runsc|debian-archive-keyring)\  && ! -e /usr/share/keyrings/debian-archive-keyring.gpg && -e /etc/debian_version ]]; then
+if [[ " $* " =~ \ (test|criu|dockerd|etcd-server|firewalls|runsc|debian-archive-keyring)\  && ! -e /usr/share/keyrings/debian-archive-keyring.gpg && -e /etc/debian_version ]]; then
   missing+=(debian-archive-keyring) # Ubuntu lacks it, and these download Debian's packages
 fi
 if [[ " $* " = *" test "* || " $* " = *" busybox "* ]]; then
@@ -175,9 +176,14 @@ from_trixie() {
   )
   mv "$prefix.new" "$prefix"
 }
-# Debian 12's Docker has no containerd image store, and its gVisor is too old. Debian 13's run there too.
+# Debian 12's Docker has no containerd image store, and its gVisor and CRIU are too old. Debian 13's run there too.
 for what in "$@"; do
   case $what in
+    criu)
+      from_trixie criu usr/sbin/criu criu libc6 libbsd0 libgmp10 libgnutls30t64 libhogweed6t64 libnet1 libnettle8t64 libnftables1 \
+        libnftnl11 libnl-3-200 libp11-kit0 libprotobuf-c1 libunistring5 libxtables12
+      install "$(dirname "$0")/criu.sh" "$(dirname "$0")/../bin/criu/criu"
+      ;;
     dockerd) from_trixie docker usr/libexec/docker/cli-plugins/docker-buildx docker.io docker-cli docker-buildx containerd ;;
     etcd-server) from_trixie etcd usr/bin/etcd etcd-server ;;
     firewalls) from_trixie firewalld usr/sbin/firewalld firewalld python3-{firewall,nftables} libnftables1 libnftnl11 libc6 libxtables12 ;;

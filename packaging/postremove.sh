@@ -12,7 +12,7 @@ own_etcd='^(member([.]replaced)?|lock|recovering|force-new-cluster)$'
 own_storage='^[.]?pvc-'
 own_snapshots='^([.]latest|[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(-[0-9]{2}){2}Z[.]tar[.]zst(.*[.]unfinished)?)$'
 own_images='^(containers|content|snapshots|registry|damaged|dirty|ballast|meta[.]db|cache-anchor-[0-9]+|[.]?(cluster-registry|(archives|followed|inherited)[.]json)([.][0-9]+)?)$'
-own_node='^[.]?(backups|cluster-files|cni|cni-dirs|device-plugins|ephemeral|history|host-paths([.]new)?|images|incarnation|join|overlay|paths|pod-resources|pods|pods-api|primary-cluster|reads-host|template-images|transient|(addons|claims|cluster-flags|cluster-settings|devices|host-key|manifests|plan|policy-subjects|reserved-ranges|secret-flags|servers|template-pods|template-settings)[.]json)([.][0-9]+)?$'
+own_node='^[.]?(backups|checkpoints|cluster-files|cni|cni-dirs|device-plugins|ephemeral|history|host-paths([.]new)?|images|incarnation|join|overlay|paths|pod-resources|pods|pods-api|primary-cluster|reads-host|template-images|transient|(addons|claims|cluster-flags|cluster-settings|devices|host-key|manifests|plan|policy-subjects|reserved-ranges|secret-flags|servers|template-pods|template-settings)[.]json)([.][0-9]+)?$'
 own_log='^(pods|containers|(proa|keeper|audit)[.]log([.][1-3])?|audit-[0-9T.-]+[.]log([.]gz)?)$'
 own_bin='^[.]?(proa-keeper|pause)([.][0-9]+)?$'
 if [ -d /run/systemd/system ]; then

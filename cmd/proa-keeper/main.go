@@ -171,7 +171,10 @@ func pauseOfUpgrade(old string) string {
 // adapter adapts the libcontainer backend to the server's types.
 type adapter struct{ *oci.Runtime }
 
-var _ server.Runtime = adapter{}
+var (
+	_ server.Runtime      = adapter{}
+	_ server.Checkpointer = adapter{}
+)
 
 // cliAdapter adapts the backend for external OCI runtimes to the server's types.
 type cliAdapter struct{ ocicli.Runtime }

@@ -45,7 +45,7 @@ func (s *system) openRuntime(ctx context.Context) error {
 	}
 	err := s.runtime.Open(ctx, builtin.Config{
 		Layout: s.layout, Images: c, RuntimesFile: s.config.NodeFiles().Runtimes(), Binaries: binaries.Dir, Progress: s.hooks.Progress, Log: s.log,
-		Syscalls: s.observers.syscalls, DeviceOwnership: s.config.Node.DeviceOwnership,
+		Syscalls: s.observers.syscalls, DeviceOwnership: s.config.Node.DeviceOwnership, Reserve: s.reserve,
 	})
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func (h onHost) Doctor(ctx context.Context, opts command.DoctorOptions, _ []stri
 	}
 	c := doctor.ConfigFor(ctx, l)
 	c.APIPort, c.Binaries = opts.APIPort, binaries.Check
-	if failed := doctor.Print(h.out, doctor.Checks(c)); failed == 0 {
+	if failed := doctor.Print(h.out, append(doctor.Checks(c), doctor.CRIUChecks()...)); failed == 0 {
 		return nil
 	}
 	if os.Geteuid() != 0 {

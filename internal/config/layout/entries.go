@@ -134,8 +134,8 @@ var ownNames = map[string]*regexp.Regexp{
 	"pods":      regexp.MustCompile(`^[0-9a-f-]{32,36}$`),
 	"pki":       regexp.MustCompile(`^[.]?((front-proxy-|etcd-)?ca[.](crt|key)|sa[.]key|keyring[.]json)([.][0-9]+)?$`),
 	"bin":       regexp.MustCompile(`^[.]?(proa-keeper|pause)([.][0-9]+)?$`),
-	"node": regexp.MustCompile(`^[.]?(backups|cluster-files|cni|cni-dirs|device-plugins|ephemeral|history|host-paths([.]new)?|images|` +
-		`incarnation|join|overlay|paths|pod-resources|pods|pods-api|primary-cluster|reads-host|template-images|transient|` +
+	"node": regexp.MustCompile(`^[.]?(backups|checkpoints|cluster-files|cni|cni-dirs|device-plugins|ephemeral|history|host-paths([.]new)?|` +
+		`images|incarnation|join|overlay|paths|pod-resources|pods|pods-api|primary-cluster|reads-host|template-images|transient|` +
 		`(addons|claims|cluster-flags|cluster-settings|devices|host-key|manifests|plan|policy-subjects|` +
 		`reserved-ranges|secret-flags|servers|template-pods|template-settings)[.]json)` +
 		`([.][0-9]+)?$`),

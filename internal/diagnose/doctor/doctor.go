@@ -20,6 +20,8 @@ type Check struct {
 	// The Without field describes the consequence of a failed check, such as "API writes and image pulls fail". If it
 	// is empty, a failure is fatal.
 	Without string
+	// Optional means that a failure is no problem, but only worth knowing.
+	Optional bool
 }
 
 // remedied is an error that overrides the check's Remedy.
@@ -47,7 +49,7 @@ func (p Problem) String() string {
 }
 
 // Fatal reports whether the problem keeps the node from running.
-func (p Problem) Fatal() bool { return p.Check.Without == "" }
+func (p Problem) Fatal() bool { return p.Check.Without == "" && !p.Check.Optional }
 
 // Required returns the checks whose problems are fatal.
 func Required(checks []Check) []Check {
@@ -72,6 +74,10 @@ func Run(checks []Check) []Problem {
 func Print(w io.Writer, checks []Check) (failed int) {
 	for _, c := range checks {
 		err := c.Try()
+		if err != nil && c.Optional {
+			fmt.Fprintf(w, "info  %s\n", Problem{c, err})
+			continue
+		}
 		if err != nil && c.Without != "" {
 			fmt.Fprintf(w, "warn  %s. Until then, %s\n", Problem{c, err}, c.Without)
 			continue

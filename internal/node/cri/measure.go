@@ -84,6 +84,12 @@ func (m *measuredRuntime) UpdateContainerResources(ctx context.Context, r *runti
 	return measure(ctx, m.done, "update_container", m.Runtime.UpdateContainerResources, r)
 }
 
+func (m *measuredRuntime) CheckpointContainer(
+	ctx context.Context, r *runtimeapi.CheckpointContainerRequest,
+) (*runtimeapi.CheckpointContainerResponse, error) {
+	return measure(ctx, m.done, "checkpoint_container", m.Runtime.CheckpointContainer, r)
+}
+
 func (m *measuredRuntime) ExecSync(ctx context.Context, r *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
 	return measure(ctx, m.done, "exec_sync", m.Runtime.ExecSync, r)
 }

@@ -114,6 +114,12 @@ func (r *Remote) ReopenContainerLog(ctx context.Context, req *runtimeapi.ReopenC
 	return r.runtime.ReopenContainerLog(ctx, req)
 }
 
+func (r *Remote) CheckpointContainer(
+	ctx context.Context, req *runtimeapi.CheckpointContainerRequest,
+) (*runtimeapi.CheckpointContainerResponse, error) {
+	return r.runtime.CheckpointContainer(ctx, req)
+}
+
 func (r *Remote) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
 	return r.runtime.ExecSync(ctx, req)
 }

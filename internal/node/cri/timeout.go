@@ -22,6 +22,8 @@ func timeoutOf(request any) time.Duration {
 		return 2 * requestTimeout
 	case *runtimeapi.StopContainerRequest:
 		return saturate.Add(requestTimeout, saturate.Seconds(r.Timeout))
+	case *runtimeapi.CheckpointContainerRequest:
+		return max(requestTimeout, saturate.Seconds(r.Timeout))
 	case *runtimeapi.ExecSyncRequest:
 		if r.Timeout == 0 {
 			return 0

@@ -90,7 +90,7 @@ func attributes(r *http.Request) (verb string, subresources []string) {
 	verb = map[string]string{"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}[r.Method]
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch first {
-	case "stats", "metrics":
+	case "stats", "metrics", "checkpoint":
 		return verb, []string{first}
 	case "logs":
 		return verb, []string{"log"}

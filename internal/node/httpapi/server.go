@@ -38,6 +38,7 @@ type Runtime interface {
 	Exec(context.Context, *runtimeapi.ExecRequest) (*runtimeapi.ExecResponse, error)
 	Attach(context.Context, *runtimeapi.AttachRequest) (*runtimeapi.AttachResponse, error)
 	PortForward(context.Context, *runtimeapi.PortForwardRequest) (*runtimeapi.PortForwardResponse, error)
+	CheckpointContainer(context.Context, *runtimeapi.CheckpointContainerRequest) (*runtimeapi.CheckpointContainerResponse, error)
 }
 
 // Stats returns the response for /stats/summary. If onlyCPUAndMemory is set, all other stats are omitted.
@@ -78,6 +79,8 @@ type Config struct {
 	WithPermit map[string]http.Handler
 	// PodLogs is the pod log directory, used to find the logs of containers that the runtime no longer knows. It may be empty.
 	PodLogs string
+	// Checkpoints is the directory for the archives of containers. The first checkpoint creates it.
+	Checkpoints string
 	// NodeLogs is the directory served at /logs/; may be empty.
 	NodeLogs string
 	// LogQueries enables queries for the logs of host services (/logs/?query=NAME).
@@ -117,6 +120,7 @@ func (s *Server) routes() {
 	}
 	s.mux.HandleFunc("POST /run/{namespace}/{pod}/{container}", s.run)
 	s.mux.HandleFunc("POST /run/{namespace}/{pod}/{uid}/{container}", s.run)
+	s.mux.HandleFunc("POST /checkpoint/{namespace}/{pod}/{container}", s.checkpoint)
 	s.mux.HandleFunc("GET /pods", s.pods)
 	s.mux.HandleFunc("GET /pods/{$}", s.pods)
 	s.mux.HandleFunc("GET /runningpods", s.runningPods)

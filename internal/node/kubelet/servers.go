@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/proa-project/proa/internal/kube/fidelity"
+	nodecri "github.com/proa-project/proa/internal/node/cri"
 	"github.com/proa-project/proa/internal/node/grpcapi"
 	"github.com/proa-project/proa/internal/node/httpapi"
 	"github.com/proa-project/proa/internal/node/metrics"
@@ -39,6 +40,7 @@ func (k *Kubelet) makeHTTPServer() (err error) {
 		authorize = httpapi.AlwaysAllow
 	}
 
+	measured, _ := nodecri.Measure(k.cfg.Runtime.Containers, nil, k.metrics.RuntimeCalled)
 	k.API, err = httpapi.New(httpapi.Config{
 		NodeName:     k.cfg.Cluster.Node,
 		ServingCert:  k.cfg.Certificates.ServingCert,
@@ -47,7 +49,8 @@ func (k *Kubelet) makeHTTPServer() (err error) {
 		Authorize:    authorize,
 		Pods:         k.Agent,
 		Differences:  k.cfg.Kube.Recorder(fidelity.Component, k.cfg.Cluster.Node),
-		Runtime:      k.cfg.Runtime.Containers,
+		Runtime:      measured,
+		Checkpoints:  k.checkpointsDir(),
 		Streams:      k.cfg.Runtime.Streams,
 		Stats:        k.stats.Summary,
 		Metrics:      k.metricsPages(),
@@ -61,6 +64,16 @@ func (k *Kubelet) makeHTTPServer() (err error) {
 		Log:          k.cfg.Log,
 	})
 	return err
+}
+
+// checkpointsDir returns the kubelet's path only for the node that has the host's. Another node's /var/lib/kubelet is
+// hidden from the host, and may be in memory.
+func (k *Kubelet) checkpointsDir() string {
+	isHostsFirst := k.cfg.StandardCgroup && !k.cfg.Settings.PrivateHostPaths
+	if isHostsFirst {
+		return filepath.Join(k.cfg.Paths.Kubelet, "checkpoints")
+	}
+	return filepath.Join(k.cfg.Layout.Node(), "checkpoints")
 }
 
 // metricsPages returns the handlers for the paths below /metrics.

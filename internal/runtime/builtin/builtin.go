@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/syscallwatch"
+	"github.com/proa-project/proa/internal/sys/diskspace"
 )
 
 // Config configures the runtime.
@@ -30,7 +31,8 @@ type Config struct {
 	// Binaries returns the directory of the proa-keeper and pause binaries.
 	Binaries func(layout.Layout) (string, error)
 	Progress func(stage string)
-	Syscalls *syscallwatch.Watcher // optional
+	Syscalls *syscallwatch.Watcher    // optional
+	Reserve  func() diskspace.Reserve // optional; cri.Config's field
 	Log      *slog.Logger
 }
 
@@ -118,7 +120,7 @@ func (r *Runtime) Serve(ctx context.Context, components *errgroup.Group, network
 		ContainersDir: filepath.Join(r.cfg.Layout.Run, "containers"),
 		LayersDir:     r.Images.ContainersDir(), Handlers: handlers, Libcontainer: libcontainer, Syscalls: r.cfg.Syscalls,
 		CgroupParent: r.cfg.Layout.Cgroup() + "/cri", Version: version.Proa, Log: r.cfg.Log, Installed: installedHandlers(r.cfg.Log),
-		DeviceOwnership: r.cfg.DeviceOwnership,
+		DeviceOwnership: r.cfg.DeviceOwnership, Reserve: r.cfg.Reserve,
 	})
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/syscallwatch"
+	"github.com/proa-project/proa/internal/sys/diskspace"
 )
 
 // Config configures a Service.
@@ -40,6 +41,8 @@ type Config struct {
 	DeviceOwnership bool
 	// Syscalls records what the default seccomp profile denies. It may be nil.
 	Syscalls *syscallwatch.Watcher
+	// Reserve returns the disk space that a checkpoint leaves free. It may be nil.
+	Reserve func() diskspace.Reserve
 	// Version is proa's version, which is reported as the runtime version.
 	Version string
 	// StreamAddr is the address that serves exec, attach and port-forward. It should be on loopback. Default 127.0.0.1:0.
@@ -55,6 +58,9 @@ func (c *Config) complete() error {
 		return errors.New("cri: config needs the state, run and containers directories")
 	case c.CgroupParent == "":
 		return errors.New("cri: config needs a cgroup parent")
+	}
+	if c.Reserve == nil {
+		c.Reserve = func() diskspace.Reserve { return diskspace.Reserve{} }
 	}
 	c.LayersDir = cmp.Or(c.LayersDir, c.ContainersDir)
 	c.Version = cmp.Or(c.Version, "0.0.0")

@@ -79,6 +79,7 @@ type containerCreation struct {
 	config  *runtimeapi.ContainerConfig
 	labels  spec.SELinuxLabels
 	volumes []string
+	exists  bool // the container was created earlier, and only its spec is needed
 }
 
 func (m *containerCreation) create(ctx context.Context) (*container, error) {
@@ -197,6 +198,13 @@ func (m *containerCreation) makeLogDir(path string) error {
 
 // input gathers the input of spec.Build.
 func (m *containerCreation) input(ctx context.Context, img Image, rootfs string) (spec.Input, error) {
+	return m.gather(ctx, img, rootfs,
+		m.machine, m.users, chownEtc, m.mounts, m.imageVolumes, m.devices, m.cgroupOptions, m.seccomp, m.appArmor, m.target)
+}
+
+func (m *containerCreation) gather(
+	ctx context.Context, img Image, rootfs string, steps ...func(context.Context, *spec.Input) error,
+) (spec.Input, error) {
 	s, sb := m.s, m.sandbox
 	s.mu.Lock()
 	st := sb.status
@@ -212,9 +220,6 @@ func (m *containerCreation) input(ctx context.Context, img Image, rootfs string)
 			UIDMappings: spec.IDMappings(u.GetUids()), GIDMappings: spec.IDMappings(u.GetGids()),
 			ResolvConf: filepath.Join(etc, "resolv.conf"), Hostname: filepath.Join(etc, "hostname"), Hosts: filepath.Join(etc, "hosts"),
 		},
-	}
-	steps := []func(context.Context, *spec.Input) error{
-		m.machine, m.users, chownEtc, m.mounts, m.imageVolumes, m.devices, m.cgroupOptions, m.seccomp, m.appArmor, m.target,
 	}
 	for _, step := range steps {
 		if err := step(ctx, &in); err != nil {
@@ -313,7 +318,7 @@ func (m *containerCreation) imageVolumes(_ context.Context, in *spec.Input) erro
 			continue
 		}
 		dir, err := m.s.cfg.Images.MakeVolume(m.id, strconv.Itoa(n))
-		if err == nil {
+		if err == nil && !m.exists {
 			err = m.fillVolume(dir, in, path)
 		}
 		if err != nil {

@@ -55,7 +55,7 @@ type Images interface {
 	Prepare(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error)
 	// View is like Prepare for a read-only snapshot, for image volumes.
 	View(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error)
-	// MakeVolume creates an empty directory and returns its path. The directory is on the host's file system, not on an
+	// MakeVolume creates a directory unless it exists, and returns its path. It is on the host's file system, not on an
 	// overlay, and is removed together with the writable snapshot named key.
 	MakeVolume(key, name string) (string, error)
 	// Remove deletes the snapshot if it exists. The caller must unmount it first.

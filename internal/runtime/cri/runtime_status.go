@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"golang.org/x/sys/unix"
-	"google.golang.org/grpc/codes"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
@@ -81,9 +80,4 @@ func (s *Service) UpdateRuntimeConfig(ctx context.Context, req *runtimeapi.Updat
 		}
 	}
 	return &runtimeapi.UpdateRuntimeConfigResponse{}, nil
-}
-
-// CheckpointContainer is not supported.
-func (s *Service) CheckpointContainer(context.Context, *runtimeapi.CheckpointContainerRequest) (*runtimeapi.CheckpointContainerResponse, error) {
-	return nil, newError(codes.Unimplemented, "this runtime does not checkpoint containers")
 }

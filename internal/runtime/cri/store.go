@@ -65,7 +65,20 @@ func (s store) invocations() string { return filepath.Join(s.dir, "invocations")
 // etc returns the directory of the files that a pod's containers have mounted below /etc.
 func (s store) etc(sandboxID string) string { return filepath.Join(s.dir, "etc", sandboxID) }
 
+func (s store) checkpoints() string { return filepath.Join(s.dir, "checkpoints") }
+
+// makeCheckpointDir returns a new directory for a checkpoint in progress.
+func (s store) makeCheckpointDir() (string, error) {
+	if err := os.MkdirAll(s.checkpoints(), 0o700); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(s.checkpoints(), "")
+}
+
 func (s *store) init() (err error) {
+	// A killed process leaves its checkpoints in progress. This fails while CRIU still writes one, and the next start repeats it.
+	_ = os.RemoveAll(s.checkpoints())
+
 	for _, dir := range []string{s.run, s.sandboxes(), s.containers(), s.invocations(), filepath.Join(s.dir, "etc")} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err

@@ -163,9 +163,10 @@ func (s *Store) createDir(key, imageID string, lowerDirs []string, fill func(dir
 
 // MakeVolume creates an empty volume directory for the container identified by key and returns its path. Prepare must
 // be called first. The volume is not on an overlay, so it can store nested containers. Release removes it.
+// A second call returns the same directory.
 func (s *Store) MakeVolume(key, name string) (string, error) {
 	dir := filepath.Join(s.containerDir(key), volumePrefix+name)
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	if err := os.Mkdir(dir, 0o755); err != nil && !os.IsExist(err) {
 		return "", fmt.Errorf("make volume: %w", err)
 	}
 	return dir, nil

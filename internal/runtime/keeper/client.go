@@ -296,6 +296,11 @@ func (c *Client) UpdateResources(ctx context.Context, id string, r *specs.LinuxR
 	return c.call(ctx, MethodUpdateResources, UpdateRequest{id, r}, nil)
 }
 
+// Checkpoint saves the processes of a container; see [Keeper].
+func (c *Client) Checkpoint(ctx context.Context, id, dir string) error {
+	return c.call(ctx, MethodCheckpoint, CheckpointRequest{id, dir}, nil)
+}
+
 // Stats reads the statistics of cgroups; see [Keeper].
 func (c *Client) Stats(ctx context.Context, ids ...string) (all []Stats, err error) {
 	return all, c.call(ctx, MethodStats, StatsRequest{ids}, &all)

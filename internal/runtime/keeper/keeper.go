@@ -62,6 +62,9 @@ type Keeper interface {
 
 	// UpdateResources changes the limits of a running container. Limits that r does not set stay as they are.
 	UpdateResources(ctx context.Context, id string, r *specs.LinuxResources) error
+	// Checkpoint saves the processes of a running container with CRIU, and lets them continue. dir must be empty, and gets
+	// the images in its subdirectory checkpoint. The error is ErrInvalid for a container of an external runtime.
+	Checkpoint(ctx context.Context, id, dir string) error
 	// Stats reads the statistics of containers and sandboxes. An ID that begins with "/" is a cgroup path, such as a pod's
 	// cgroup. Without IDs it reads all running containers. IDs that do not exist are left out.
 	Stats(ctx context.Context, ids ...string) ([]Stats, error)

@@ -33,6 +33,7 @@ const (
 	MethodResize          Method = "Resize"
 	MethodReopenLog       Method = "ReopenLog"
 	MethodUpdateResources Method = "UpdateResources"
+	MethodCheckpoint      Method = "Checkpoint"
 	MethodStats           Method = "Stats"
 	MethodPrepareSeccomp  Method = "PrepareSeccomp"
 	MethodVersion         Method = "Version"
@@ -71,9 +72,10 @@ type (
 		ID        string
 		Resources *specs.LinuxResources
 	}
-	StatsRequest    struct{ IDs []string }
-	UpgradeRequest  struct{ Path string }
-	ShutdownRequest struct{ Force bool }
+	CheckpointRequest struct{ ID, Dir string }
+	StatsRequest      struct{ IDs []string }
+	UpgradeRequest    struct{ Path string }
+	ShutdownRequest   struct{ Force bool }
 	// ExecRequest is the body of an Exec request. Files specifies which of stdin, stdout and stderr are attached as
 	// descriptors, in that order. Exec.Outputs follow them.
 	ExecRequest struct {

@@ -9,6 +9,6 @@ bin=$(cd "$1" && pwd)
 sh "$here/build.sh" "$bin/pause" # the module cache has no executable files
 cd "$here/../../.."
 # A build ID would depend on the path of the cross-compiled libraries, which is in the home directory.
-CGO_ENABLED=1 go build -trimpath -tags "seccomp,runc_nocriu,netgo,osusergo" \
+CGO_ENABLED=1 go build -trimpath -tags "seccomp,netgo,osusergo" \
 	-ldflags "-s -w -buildid= -linkmode external -extldflags -static -X main.version=${2:-dev}" \
 	-o "$bin/proa-keeper" ./cmd/proa-keeper

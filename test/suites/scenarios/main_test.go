@@ -8,7 +8,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if suite.Prepare(suite.Needs{Tools: []string{"runsc", "containerd"}, Targets: suite.Cluster, Isolation: true}) {
+	if suite.Prepare(suite.Needs{Tools: []string{"runsc", "containerd", "criu"}, Targets: suite.Cluster, Isolation: true}) {
 		fixture.Main(m)
 	}
 }

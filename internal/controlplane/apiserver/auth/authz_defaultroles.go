@@ -190,7 +190,8 @@ var defaultRoles = []defaultRole{
 		`get | ` + RecipientsPath,
 		`get head | ` + ImageRegistryPath + `*`}},
 	{pki.AdminGroup, "", []string{`* | * | *`, `* | *`}},
-	{"proa:kubelet-client", "", []string{`* | "" | nodes/proxy nodes/metrics nodes/stats nodes/log nodes/configz nodes/statusz`}},
+	{"proa:kubelet-client", "", []string{
+		`* | "" | nodes/proxy nodes/metrics nodes/stats nodes/log nodes/configz nodes/statusz nodes/checkpoint`}},
 	// Unlike upstream, the controller approves nodes' serving certificates (docs/adr/0010-node-serving-ca.md).
 	{"proa:controller:certificate-controller", "", []string{`approve | certificates.k8s.io | signers | kubernetes.io/kubelet-serving`}},
 }

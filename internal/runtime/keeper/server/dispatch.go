@@ -53,6 +53,8 @@ func (s *Server) call(ctx context.Context, m keeper.Method, body []byte) (any, e
 		return handle(m, body, func(in keeper.IDRequest) (any, error) { return nil, s.reopenLog(in.ID) })
 	case keeper.MethodUpdateResources:
 		return handle(m, body, func(in keeper.UpdateRequest) (any, error) { return nil, s.updateResources(in) })
+	case keeper.MethodCheckpoint:
+		return handle(m, body, func(in keeper.CheckpointRequest) (any, error) { return nil, s.checkpoint(in) })
 	case keeper.MethodStats:
 		return handle(m, body, func(in keeper.StatsRequest) (any, error) { return s.stats(in.IDs), nil })
 	case keeper.MethodPrepareSeccomp:
