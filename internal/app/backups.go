@@ -99,7 +99,7 @@ func (s *system) offsiteBackups() schedule.Schedule {
 	schedule := schedule.Schedule{
 		Settings: s.config.Backup.Complete(), Origin: schedule.OriginOf(s.cluster.ID, store.Incarnation()), Node: s.cluster.Node,
 		Etcd: store.Client(), Open: s.openBucket, Write: s.writeOffsiteBackup, Stored: s.noteBackup,
-		Local:   schedule.Local{Dir: s.layout.Snapshots(), Reserve: s.backups().Reserve},
+		Local:   schedule.Local{Dir: s.layout.Snapshots(), Index: archive.Index(s.layout.BackupIndex()), Reserve: s.backups().Reserve},
 		Started: s.began, Now: wallclock.System.Now, Log: s.log,
 		Key: func() (*age.HybridIdentity, error) {
 			return s.controlPlane.backupKey.Renew(etcd.BackupKey(s.layout.Etcd()), s.retirements)

@@ -189,21 +189,30 @@ func (f facts) expiredUnlisted(own []Object, anchor Object) (old []Object) {
 // It is then the mount point of their share, on the disk that the backups are to outlive.
 func checkMounted(r record, l ledger, v survey) error {
 	var last ledgerEntry
-	for name, e := range l {
-		if v.has(name) {
-			return nil
-		}
+	for _, e := range l {
 		if e.Size > 0 && e.backup.Sequence > last.backup.Sequence {
 			last = e
+		}
+	}
+	for name, e := range l {
+		predatesShare := e.Mount == v.mount && isBelow(last.Mount, v.mount) // it shows again when that is unmounted
+		if v.has(name) && !predatesShare {
+			return nil
 		}
 	}
 
 	// An earlier release has recorded no mount point, and a restored cluster does not know the latest backups.
 	hadBackups := last.Size > 0 || r.Good.Name != "" && r.Good.File == ""
 	hasLater := len(v.backups) > 0 && v.backups[0].Sequence > last.backup.Sequence
-	if !hadBackups || hasLater || last.Mount == v.mount || !strings.HasPrefix(r.To, "/") {
+	isMountedLate := isBelow(v.mount, last.Mount) && strings.HasPrefix(r.To+"/", v.mount+"/")
+	if !hadBackups || hasLater || isMountedLate || last.Mount == v.mount || !strings.HasPrefix(r.To, "/") {
 		return nil
 	}
-	return fmt.Errorf("%s lacks all backups, and is not on their filesystem: mount that or, if it is lost, "+
+	return fmt.Errorf("%s lacks the latest backups, and is not on their filesystem: mount that or, if it is lost, "+
 		"pass another directory to --backup-to", r.To)
+}
+
+// isBelow reports whether one mount point is inside another, which must be known.
+func isBelow(inner, outer string) bool {
+	return outer != "" && inner != outer && strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")
 }

@@ -18,6 +18,8 @@ type ledgerEntry struct {
 	// Size and Sum, the SHA-256, are from the object's upload, or else from its first listing and reading.
 	Size int64  `json:"size,omitempty"`
 	Sum  []byte `json:"sum,omitempty"`
+	// Unread means that Size is from a listing, which may have found the object truncated.
+	Unread bool `json:"unread,omitempty"`
 	// Mount is the mount point of the directory in which the object was last listed.
 	Mount       string `json:"mount,omitempty"`
 	Retirements int    `json:"retirements,omitempty"`
@@ -49,6 +51,22 @@ func (l ledger) in(origin Origin, repository string) []ledgerEntry {
 	return slices.DeleteFunc(l.held(origin), func(e ledgerEntry) bool { return e.Repository != repository })
 }
 
+// followMount moves the entries that are not listed along with those that are, if their directory has another mount point.
+func (l ledger) followMount(v survey) {
+	hasMoved := map[string]bool{}
+	for name, e := range l {
+		if v.has(name) && e.Mount != "" {
+			hasMoved[e.Mount] = true
+		}
+	}
+	for name, e := range l {
+		if hasMoved[e.Mount] {
+			e.Mount = v.mount
+			l[name] = e
+		}
+	}
+}
+
 // entryOf returns the entry of a backup, or a new one.
 func (r *round) entryOf(o Object) ledgerEntry {
 	if e, known := r.ledger[o.Name()]; known {
@@ -75,6 +93,7 @@ func (r *round) learn(ctx context.Context) error {
 		}
 	}
 
+	r.ledger.followMount(r.survey)
 	found := &r.record.Storage
 	for _, o := range r.survey.backups {
 		e := r.entryOf(o)
@@ -82,6 +101,7 @@ func (r *round) learn(ctx context.Context) error {
 		e.Released = false
 		if e.Size == 0 {
 			e.Size = o.Size
+			e.Unread = true
 			e.Sum = earlier.Sums[digest(o.Name())]
 		}
 		if o.isManagedBy(r.Origin) && o.Contents != StateOnly && e.Repository == "" {

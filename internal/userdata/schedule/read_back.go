@@ -39,7 +39,7 @@ func (r *round) readBack(ctx context.Context, previous survey, withSample bool) 
 		position = math.Mod(position+share, 1)
 	}
 	for _, o := range r.survey.backups {
-		if o.isManagedBy(r.Origin) && r.sumOf(o.Name()) == nil && o.Size <= maxReread {
+		if e := r.ledger[o.Name()]; o.isManagedBy(r.Origin) && (e.Unread || e.Sum == nil) && o.Size <= maxReread {
 			names = append(names, o.Name())
 		}
 	}
@@ -140,15 +140,30 @@ func (r *round) matchesSum(ctx context.Context, name string) (bool, error) {
 			hash.Write(piece)
 		}
 
-		if e, isObject := r.ledger[name]; isObject && e.Sum == nil {
-			e.Sum = hash.Sum(nil)
-			r.ledger[name] = e
-		}
+		r.noteReading(name, hash.Sum(nil))
 		if bytes.Equal(hash.Sum(nil), r.sumOf(name)) {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// noteReading completes the ledger's entry of an object. An empty one is no backup, so it tells nothing.
+func (r *round) noteReading(name string, sum []byte) {
+	e, isObject := r.ledger[name]
+	size := r.survey.files[name].size
+	if !isObject || size == 0 {
+		return
+	}
+
+	if e.Sum == nil {
+		e.Sum = sum
+	}
+	if bytes.Equal(e.Sum, sum) {
+		e.Size = size
+	}
+	e.Unread = false
+	r.ledger[name] = e
 }
 
 // corruptPacks returns those of a repository that are listed.

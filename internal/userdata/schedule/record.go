@@ -60,6 +60,8 @@ type findings struct {
 	SweepDue bool      `json:"sweepDue,omitempty"`
 	Sweeps   int       `json:"sweeps,omitempty"`
 	Swept    time.Time `json:"swept,omitzero"`
+	// Locked is since when the locks of others have postponed all sweeps.
+	Locked time.Time `json:"locked,omitzero"`
 	// MakeRoom makes the sweep delete before it writes, and also what failed attempts have left for the next one to reuse.
 	MakeRoom bool `json:"makeRoom,omitempty"`
 }
@@ -107,6 +109,7 @@ type attempt struct {
 	Repository string        `json:"repository,omitempty"` // the name of the one with its volumes
 	Whole      string        `json:"whole,omitempty"`      // why it could not use a repository
 	Postponed  string        `json:"postponed,omitempty"`  // why old data is to be deleted later
+	Kept       string        `json:"kept,omitempty"`       // the earlier backup next to File
 	LeftOut    string        `json:"leftOut,omitempty"`    // the result of Schedule.Stored
 }
 
@@ -227,8 +230,21 @@ func (r record) fail(reason string, isFull bool, now time.Time) record {
 	return r
 }
 
+// longestLock is how long locks may postpone the sweeps without an alarm. A forgotten `restic mount` renews its lock for ever.
+const longestLock = 24 * time.Hour
+
 // swept ends a sweep, given why it has failed, has been postponed, or has left versions behind.
 func (r record) swept(failure, lock, versions error, now time.Time) record {
+	switch since := r.Storage.Locked; {
+	case lock == nil:
+		r.Storage.Locked = time.Time{}
+	case since.IsZero() || since.After(now):
+		r.Storage.Locked = now
+	case failure == nil && now.Sub(since) > longestLock:
+		failure = fmt.Errorf("%w, since %s: end that program", lock, since.Local().Format(time.DateTime))
+		lock = nil
+	}
+
 	r.Good.Error = oneLine(failure)
 	r.Good.Postponed = oneLine(lock)
 	r.Good.Hidden = oneLine(versions)

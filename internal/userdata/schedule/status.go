@@ -67,6 +67,9 @@ func (r record) status(b settings.Backup) *control.Backup {
 		st.Local = true
 		st.Last = r.Good.Node + ":" + r.Good.File
 	}
+	if r.Good.Kept != "" {
+		st.Notes = append(st.Notes, "an earlier backup may have the only copy of a volume: "+r.Good.Node+":"+r.Good.Kept)
+	}
 	if r.Good.Hidden != "" { // the bucket may be meant to keep them
 		st.Notes = append(st.Notes, "expired backups are only hidden, unless a lifecycle rule deletes old versions: "+r.Good.Hidden)
 	}
