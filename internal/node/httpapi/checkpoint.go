@@ -72,6 +72,7 @@ func (s *Server) writeCheckpoint(ctx context.Context, pod *v1.Pod, name string, 
 
 // declares reports whether a pod's spec has a container of any kind with that name.
 func declares(pod *v1.Pod, name string) bool {
-	return slices.ContainsFunc(slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers), func(c v1.Container) bool { return c.Name == name }) ||
+	regular := slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers)
+	return slices.ContainsFunc(regular, func(c v1.Container) bool { return c.Name == name }) ||
 		slices.ContainsFunc(pod.Spec.EphemeralContainers, func(c v1.EphemeralContainer) bool { return c.Name == name })
 }
