@@ -92,6 +92,8 @@ func (w *daemonSetPlanner) available(p *v1.Pod) bool {
 	return yes
 }
 
+func (w *daemonSetPlanner) returning(p *v1.Pod) bool { return isReturning(p, w.now, &w.step.recheck) }
+
 func (w *daemonSetPlanner) current(p *v1.Pod) bool {
 	generation := w.ds.Annotations[appsv1.DeprecatedTemplateGeneration]
 	return w.hash != "" && p.Labels[appsv1.DefaultDaemonSetUniqueLabelKey] == w.hash ||
@@ -219,7 +221,7 @@ func (w *daemonSetPlanner) removeDuplicates(node string, living []*v1.Pod) {
 			w.remove(p)
 		}
 	}
-	if oldest != nil && newest != nil && (!podcontrol.IsReady(oldest) || w.available(newest)) {
+	if oldest != nil && newest != nil && (!podcontrol.IsReady(oldest) && !w.returning(oldest) || w.available(newest)) {
 		w.remove(oldest)
 	}
 }

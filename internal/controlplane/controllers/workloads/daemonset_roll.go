@@ -65,7 +65,9 @@ func (w *daemonSetPlanner) replaceInPlace(most int) {
 				missing++
 			}
 		case !w.available(old):
-			w.remove(old)
+			if !w.returning(old) {
+				w.remove(old)
+			}
 			missing++
 		default:
 			candidates = append(candidates, old)
@@ -96,6 +98,7 @@ func (w *daemonSetPlanner) replaceBySurge(most, wanted int) {
 			} else {
 				surging++
 			}
+		case !w.available(old) && w.returning(old):
 		case !w.eligible[name].shouldRun && w.available(old):
 			misplaced = append(misplaced, old)
 		case !w.eligible[name].shouldRun:

@@ -12,7 +12,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
-	podspec "github.com/proa-project/proa/internal/kube/pods"
 )
 
 // templateVersion is a revision's name and template.
@@ -120,6 +119,8 @@ func (w *statefulSetPlanner) available(p *v1.Pod) bool {
 	w.step.recheck = podcontrol.ShorterDelay(w.step.recheck, in)
 	return yes
 }
+
+func (w *statefulSetPlanner) returning(p *v1.Pod) bool { return isReturning(p, w.now, &w.step.recheck) }
 
 func (w *statefulSetPlanner) unavailable(p *v1.Pod) bool {
 	return !w.available(p) || p.DeletionTimestamp != nil
@@ -243,10 +244,8 @@ func (w *statefulSetPlanner) create(index int) {
 
 // replaceIdle deletes an outdated pod that has no running container. Such a pod may never become ready, for example
 // because of a bad image that the update fixes, and would block the update.
-// A restored pod is only about to start again, and its replacement would run the update on the restored data.
 func (w *statefulSetPlanner) replaceIdle(p *v1.Pod) {
-	isReturning := isRestored(p) && isStarting(p, w.now)
-	if w.old(p) && !runsContainer(p) && !isReturning {
+	if w.old(p) && !runsContainer(p) && !w.returning(p) {
 		w.deleteOutdated(p)
 		if !isStarting(p, w.now) {
 			w.step.stuck = p
@@ -267,12 +266,10 @@ func isStarting(p *v1.Pod, now time.Time) bool {
 	}
 	unschedulable := func(c v1.PodCondition) bool { return c.Reason == v1.PodReasonUnschedulable }
 
-	return p.Status.Phase == v1.PodPending && (now.Sub(p.CreationTimestamp.Time) < startTime || isRestored(p)) &&
+	return p.Status.Phase == v1.PodPending && now.Sub(p.CreationTimestamp.Time) < startTime &&
 		!slices.ContainsFunc(p.Status.Conditions, unschedulable) &&
 		!slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), failed)
 }
-
-func isRestored(p *v1.Pod) bool { return p.Annotations[podspec.RestoredAnnotation] != "" }
 
 func runsContainer(p *v1.Pod) bool {
 	if len(p.Status.ContainerStatuses) == 0 {
@@ -366,7 +363,7 @@ func (w *statefulSetPlanner) rollingUpdate() {
 	// does not apply.
 	if w.parallel() {
 		for _, i := range slices.Backward(w.indexes[from:]) {
-			if p := w.replicas[i]; w.old(p) && !w.available(p) && w.returnsUpdated(i) {
+			if p := w.replicas[i]; w.old(p) && !w.available(p) && w.returnsUpdated(i) && !w.returning(p) {
 				w.deleteOutdated(p)
 			}
 		}
