@@ -38,6 +38,7 @@ func (n PodNetwork) Attach(ctx context.Context, r cri.AttachRequest) ([]netip.Ad
 	if err == nil && n.Policies != nil {
 		err = n.Policies.Attach(ctx, policy.Attachment{
 			Sandbox: r.SandboxID, ID: r.UID, Namespace: r.Namespace, Name: r.Name, Labels: r.Labels, Static: isStatic(r.Annotations), Addrs: addrs,
+			InAPI: r.Annotations[static.AnnotationSource] == "api",
 		})
 	}
 	if err != nil {

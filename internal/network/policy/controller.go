@@ -50,6 +50,7 @@ type Controller struct {
 	changed  chan struct{}
 	ready    chan struct{} // closed once the first table is applied
 	subjects *subjects
+	copies   *copies
 
 	mu       sync.Mutex            // guards models and attached, and serializes calls to Filter
 	models   []*Model              // one per IP family
@@ -63,6 +64,7 @@ func New(c Config) (*Controller, error) {
 	}
 	p := &Controller{config: c, changed: make(chan struct{}, 1), ready: make(chan struct{}), attached: map[string]Attachment{}}
 	p.subjects = loadSubjects(c.SubjectsFile)
+	p.copies = newCopies()
 	for _, dns := range c.DNS {
 		family := nft.FamilyOf(dns.Addr)
 		m := NewModel(nft.TableID{Family: family.Table, Name: "proa-policy-" + c.ClusterID}, family, dns)
@@ -140,6 +142,13 @@ func (p *Controller) setNamespace(o *v1.Namespace, exists bool) {
 	for _, m := range p.models {
 		m.SetNamespace(o.Name, labels)
 	}
+
+	select {
+	case <-p.ready:
+		p.copies.setNamespace(o, exists, false)
+	default:
+		p.copies.setNamespace(o, exists, true)
+	}
 }
 
 // setPolicy adds, updates or removes a NetworkPolicy. It compiles the policy before taking the lock, so that a large
@@ -163,6 +172,7 @@ func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
 	for i, m := range p.models {
 		m.setCompiled(o.Namespace, o.Name, compiled[i])
 	}
+	p.copies.setPolicy(o, exists)
 }
 
 func (p *Controller) reject(o *networking.NetworkPolicy, reason error) {
@@ -218,6 +228,7 @@ type Attachment struct {
 	Name      string
 	Labels    map[string]string
 	Static    bool // static pod, which may start before the informers sync
+	InAPI     bool // neither static, nor started through the CRI alone, so its namespace exists
 	Addrs     []netip.Addr
 }
 
@@ -240,6 +251,12 @@ func (p *Controller) Attach(ctx context.Context, a Attachment) error {
 			return fmt.Errorf("wait for the network policies of pod %s/%s from the API server: %w", a.Namespace, a.Name, ctx.Err())
 		}
 	}
+	if a.InAPI {
+		if err := p.copies.await(ctx, a.Namespace); err != nil {
+			return fmt.Errorf("wait for namespace %s and its network policies from the API server: %w", a.Namespace, err)
+		}
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.attach(a)

@@ -12,12 +12,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/proa-project/proa/internal/kube/copymark"
 	"github.com/proa-project/proa/internal/kube/fake"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/nft"
@@ -106,6 +109,44 @@ func TestNoPodIsAttachedUntilRulesAreInstalled(t *testing.T) {
 	filter.err = errors.New("rejected by the kernel")
 	if err := c.Attach(t.Context(), server); !errors.Is(err, filter.err) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAPodOfACopyWaitsForThePolicyThatIsolatesIt(t *testing.T) {
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	mark := map[string]string{copymark.Key: "shop"}
+	namespace := &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "copy", Annotations: mark}}
+	isolating := &networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "copy", Name: "closed", Labels: mark}}
+	for events, starts := range map[string]bool{
+		"": false, "namespace": false, "policy": false, "namespace policy": true, "policy namespace": true,
+		"namespace policy allow namespace": true, "namespace policy allow delete namespace": false,
+	} {
+		c, _, _ := testController(t)
+		for event := range strings.FieldsSeq(events) {
+			if event == "policy" || event == "allow" {
+				c.setPolicy(isolating, event == "policy")
+			} else {
+				c.setNamespace(namespace, event == "namespace")
+			}
+		}
+		if err := c.copies.await(cancelled, "copy"); (err == nil) != starts {
+			t.Errorf("after %q: got %v, want the pod to start: %t", events, err, starts)
+		}
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := testController(t)
+		began := time.Now()
+		if err := c.Attach(t.Context(), Attachment{Namespace: "copy", InAPI: true}); err != nil || time.Since(began) < maxWatchLag {
+			t.Errorf("got %v after %v, want the pod to start after %v", err, time.Since(began), maxWatchLag)
+		}
+	})
+
+	restarted := newCopies()
+	restarted.setNamespace(namespace, true, true)
+	if err := restarted.await(cancelled, "copy"); err != nil {
+		t.Error("after a restart, the pod waits for a policy that was deleted")
 	}
 }
 

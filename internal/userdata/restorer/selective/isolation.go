@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/proa-project/proa/internal/kube/copymark"
 	"github.com/proa-project/proa/internal/kube/corefile"
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/kube/pods"
@@ -63,13 +64,13 @@ func (c *isolation) apply(items []*item) []*item {
 		reach = "A NetworkPolicy allows the copy's pods only each other and DNS"
 	}
 	c.notices = append(c.notices, fmt.Sprintf("%s. To allow more, add a NetworkPolicy, or run: %s", reach,
-		c.kubectl("delete networkpolicy -l %s=%s", copyOf, c.original)))
+		c.kubectl("delete networkpolicy -l %s=%s", copymark.Key, c.original)))
 
 	added := []*item{{Object: c.policy()}}
 	custom := sets.New[string]()
 	for _, it := range items {
 		// The copy of a copy has its own objects.
-		if from := it.GetLabels()[copyOf]; from != "" && it.GetName() == addedName(from) {
+		if from := it.GetLabels()[copymark.Key]; from != "" && it.GetName() == addedName(from) {
 			it.omit("")
 		}
 		if it.isOmitted {
@@ -115,7 +116,7 @@ func addedName(original string) string { return "proa-copy-of-" + original }
 
 func (c *isolation) metadata(kind string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
-		Namespace: c.namespace.Name, Name: addedName(c.original), Labels: map[string]string{copyOf: c.original},
+		Namespace: c.namespace.Name, Name: addedName(c.original), Labels: map[string]string{copymark.Key: c.original},
 		UID: derivedUID(c.namespace.UID, types.UID(kind)), CreationTimestamp: c.namespace.CreationTimestamp,
 	}
 }

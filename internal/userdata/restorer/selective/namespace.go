@@ -15,14 +15,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/proa-project/proa/internal/cluster/access/connect"
+	"github.com/proa-project/proa/internal/kube/copymark"
 	"github.com/proa-project/proa/internal/kube/restoring"
 	"github.com/proa-project/proa/internal/kube/stored"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/userdata/archive"
 )
-
-// copyOf has the name of the original, in an annotation of a copy and in a label of what isolates it.
-const copyOf = "proa.dev/copy-of"
 
 // namespaceRestore is the part of a restore that concerns a whole namespace.
 type namespaceRestore struct {
@@ -118,7 +116,7 @@ func (n *namespaceRestore) findNamespace(s *state) error {
 		return err
 	case live.DeletionTimestamp != nil:
 		return fmt.Errorf("namespace %s is being deleted: repeat the command when it is gone", n.AsNamespace)
-	case n.isCopy() && live.Annotations[copyOf] != n.Namespace:
+	case n.isCopy() && live.Annotations[copymark.Key] != n.Namespace:
 		return fmt.Errorf("namespace %s exists, and is no copy of %s: pass another name to --as", n.AsNamespace, n.Namespace)
 	}
 	n.namespace = live
@@ -146,7 +144,7 @@ func (n *namespaceRestore) newNamespace(saved *v1.Namespace) error {
 		n.namespace.UID = uuid.NewUUID()
 		n.namespace.CreationTimestamp = metav1.Now()
 		metav1.SetMetaDataLabel(&n.namespace.ObjectMeta, v1.LabelMetadataName, n.AsNamespace)
-		metav1.SetMetaDataAnnotation(&n.namespace.ObjectMeta, copyOf, n.Namespace)
+		metav1.SetMetaDataAnnotation(&n.namespace.ObjectMeta, copymark.Key, n.Namespace)
 	}
 
 	own := &step{item: item{Object: n.namespace}}
