@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 	"github.com/proa-project/proa/internal/kube/apierr"
 	"github.com/proa-project/proa/internal/kube/fidelity"
+	"github.com/proa-project/proa/internal/kube/restoring"
 )
 
 const (
@@ -149,8 +151,8 @@ func (c *garbageCollector) observed(k kind, o metav1.Object) {
 	id := identity{kind: k.kind, namespace: o.GetNamespace(), name: o.GetName(), uid: o.GetUID()}
 
 	// A restore brings objects back with their UIDs, and a dependent's watch may be ahead of its owner's.
-	if len(o.GetOwnerReferences()) > 0 && !c.graph.has(id.uid) {
-		for _, ref := range o.GetOwnerReferences() {
+	for _, ref := range o.GetOwnerReferences() {
+		if !c.graph.isDependent(id.uid, ref.UID) {
 			c.absent.Remove(ownerIn(id.namespace, ref))
 		}
 	}
@@ -235,6 +237,9 @@ func (c *garbageCollector) evaluate(ctx context.Context, v graphView) error {
 	if err != nil {
 		return err
 	}
+	if awaitsRestore(v.object.identity, live, owners) {
+		return nil
+	}
 	verdict := judge(live.Finalizers, owners, v.dependents)
 	if len(owners) == 1 && owners[0].state == orphaned {
 		c.Recorder.Event(v.object.reference(), v1.EventTypeWarning, fidelity.Reason, fidelity.LateOrphan.Message("owner "+owners[0].ref.Name))
@@ -253,6 +258,14 @@ func (c *garbageCollector) evaluate(ctx context.Context, v graphView) error {
 		return c.remove(ctx, v.object.identity, live, *verdict.remove)
 	}
 	return nil
+}
+
+// awaitsRestore reports whether an interrupted restore has written a claim, but not yet its owner. The claim's data must
+// outlast the hold of its namespace.
+func awaitsRestore(id identity, live metav1.Object, owners []owner) bool {
+	isClaim := id.kind.GroupKind() == schema.GroupKind{Kind: "PersistentVolumeClaim"}
+	isAbsent := func(o owner) bool { return o.state == absent }
+	return isClaim && live.GetAnnotations()[restoring.FromAnnotation] != "" && slices.ContainsFunc(owners, isAbsent)
 }
 
 // errUnresolvable is returned for a cluster-scoped object that refers to a namespaced owner.

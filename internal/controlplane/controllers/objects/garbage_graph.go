@@ -79,10 +79,11 @@ func newGraph() *graph {
 	return &graph{objects: map[types.UID]*object{}, dependents: map[types.UID]map[types.UID]struct{}{}}
 }
 
-func (g *graph) has(uid types.UID) bool {
+func (g *graph) isDependent(uid, owner types.UID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.objects[uid] != nil
+	_, is := g.dependents[owner][uid]
+	return is
 }
 
 // observe stores an object that is new or has changed.

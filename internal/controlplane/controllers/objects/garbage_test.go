@@ -70,6 +70,19 @@ func TestARestoredDependentHasItsOwnerLookedUpAgain(t *testing.T) {
 	}
 }
 
+func TestAKeptDependentHasItsRestoredOwnerLookedUpAgain(t *testing.T) {
+	c := &garbageCollector{graph: newGraph(), absent: lru.New(1)}
+	c.loop = reconcile.New("test", 1, c.reconcile)
+	ref := metav1.OwnerReference{APIVersion: "x/v1", Kind: "Widget", Name: "owner", UID: "owner"}
+	c.observed(kind{}, &metav1.ObjectMeta{UID: "kept"})
+	c.absent.Add(ownerIn("", ref), nil)
+
+	c.observed(kind{}, &metav1.ObjectMeta{UID: "kept", OwnerReferences: []metav1.OwnerReference{ref}})
+	if c.absent.Len() != 0 {
+		t.Error("the owner is still recorded as absent")
+	}
+}
+
 func TestOwnersAreResolvedOnlyInServedVersions(t *testing.T) {
 	client := fake.NewClientset()
 	widgets := []metav1.APIResource{{Name: "widgets", Kind: "Widget"}}

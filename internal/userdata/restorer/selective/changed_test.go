@@ -122,6 +122,53 @@ func TestCustomResourcesNeedTheirStoredVersion(t *testing.T) {
 	c.want("v1 Namespace shop", "metadata.annotations", "<nil>")
 }
 
+func TestAnInterruptedRestoreLosesNoClaimAndLeavesNoVolume(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	owner := ownedBy(c.create(database), "x.test/v1", "Db")
+	c.addClaim("data", owner)
+	c.create("{apiVersion: v1, kind: Secret, metadata: {name: owned, " + owner + "}}")
+	c.backUp()
+	c.wipe("/dbs/shop/", "claims/shop/", "/secrets/shop/")
+	c.reclaim()
+	c.runControllers()
+
+	// The hold ends after the dependents, as when it expires.
+	stopAfter := func(waves int) {
+		_, _, err := c.tryRestore(t.Context(), c.intercept(func(ctx context.Context, r restoring.Request) (restoring.Result, error) {
+			if !r.Final {
+				return c.Storage().WriteObjects(ctx, r)
+			}
+			r.Final = false
+			r.Waves = r.Waves[:waves]
+			_, err := c.Storage().WriteObjects(ctx, r)
+			c.check(err)
+			return restoring.Result{}, context.Canceled
+		}))
+		wantIn(t, fmt.Sprint(err), "may be unfinished")
+	}
+	stopAfter(1)
+	eventually(t, "the garbage is collected", func() bool { return c.get("v1 Secret owned") == nil })
+	c.settle()
+	c.want("v1 PersistentVolumeClaim data", "metadata.deletionTimestamp", "<nil>")
+
+	c.restore()
+	c.want("v1 PersistentVolume pvc-data", "metadata.ownerReferences", "<nil>")
+	annotations := c.field("v1 PersistentVolumeClaim data", "metadata.annotations")
+	if rows := c.rowsOf("data"); rows != "monday" || strings.Contains(annotations, restoring.FromAnnotation) {
+		t.Errorf("the claim has the rows %q and the annotations %s, want the saved ones", rows, annotations)
+	}
+
+	c.delete("v1 Namespace shop")
+	c.reclaim()
+	stopAfter(0)
+	c.want("v1 PersistentVolume pvc-data", "spec.claimRef.name", "data")
+	c.delete("v1 Namespace shop")
+	eventually(t, "the reserved volume is deleted", func() bool {
+		return c.field("v1 PersistentVolume pvc-data", "metadata.deletionTimestamp") != "<nil>"
+	})
+}
+
 func TestNothingIsWrittenOverWhatTheCommandHasNotSeen(t *testing.T) {
 	t.Parallel()
 	c := start(t)

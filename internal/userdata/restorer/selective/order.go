@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/kube/restoring"
@@ -93,7 +94,7 @@ func (p *plan) waves(eventTTL time.Duration) ([]restoring.Wave, error) {
 		wave.Ordered = levels[s] >= customLevel || len(waves) == maxWaves
 		wave.Patches = append(wave.Patches, patches...)
 		if s.isWritten() {
-			value, err := valueOf(s, eventTTL)
+			value, err := p.valueOf(s, eventTTL)
 			if err != nil {
 				return nil, err
 			}
@@ -107,11 +108,17 @@ func (p *plan) waves(eventTTL time.Duration) ([]restoring.Wave, error) {
 	return waves, nil
 }
 
-func valueOf(s *step, eventTTL time.Duration) (value restoring.Value, err error) {
+func (p *plan) valueOf(s *step, eventTTL time.Duration) (value restoring.Value, err error) {
 	object := s.Object
 	switch o := object.(type) {
 	case *v1.Event:
 		value.TTL = eventTTL
+	case *v1.PersistentVolumeClaim:
+		if p.precedesOwner(s) { // the garbage collector spares it, even if the server is killed and the hold expires
+			marked := o.DeepCopy()
+			metav1.SetMetaDataAnnotation(&marked.ObjectMeta, restoring.FromAnnotation, p.backup)
+			object = marked
+		}
 	case *v1.Pod:
 		if willRun(o) {
 			gated := o.DeepCopy()
@@ -128,13 +135,24 @@ func valueOf(s *step, eventTTL time.Duration) (value restoring.Value, err error)
 	return value, nil
 }
 
+// precedesOwner reports whether an object has an owner that is yet to be written.
+func (p *plan) precedesOwner(s *step) bool {
+	return slices.ContainsFunc(s.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
+		return p.byUID[ref.UID] != nil && p.byUID[ref.UID].action == create
+	})
+}
+
 // bindPatches follow a claim. A volume that named its UID any earlier would be released, and lose its data.
 func bindPatches(s *step) []restoring.Patch {
 	if s.action == omit || s.volume == nil {
 		return nil
 	}
+	metadata := unmarked()
+	if s.volume.GetAnnotations()[restoring.FromAnnotation] != "" {
+		metadata["ownerReferences"] = nil // it has belonged to the namespace
+	}
 	return []restoring.Patch{patchOf(s.volume, fields{
-		"metadata": fields{"annotations": fields{restoring.FromAnnotation: nil}},
+		"metadata": metadata,
 		"spec":     fields{"claimRef": referenceTo(s.Object, s.GetUID())},
 		"status":   fields{"phase": v1.VolumeBound, "message": nil},
 	})}
@@ -148,11 +166,19 @@ func (p *plan) lastPatches(s *step) (patches []restoring.Patch) {
 			patches = append(patches, patchOf(s.live.Object, fields{"metadata": fields{"ownerReferences": owners}}))
 		}
 	}
+	if _, isClaim := s.Object.(*v1.PersistentVolumeClaim); isClaim {
+		isMarked := func(o stored.Object) bool { return o != nil && o.GetAnnotations()[restoring.FromAnnotation] != "" }
+		if s.action == create && (p.precedesOwner(s) || isMarked(s.Object)) || isMarked(s.live.Object) {
+			patches = append(patches, patchOf(s.Object, fields{"metadata": unmarked()}))
+		}
+	}
 	if pod, isPod := s.Object.(*v1.Pod); isPod && (s.action == create && willRun(pod) || isGated(s.live.Object)) {
 		patches = append(patches, startPatch(pod))
 	}
 	return patches
 }
+
+func unmarked() fields { return fields{"annotations": fields{restoring.FromAnnotation: nil}} }
 
 func referenceTo(claim stored.Object, uid types.UID) *v1.ObjectReference {
 	return &v1.ObjectReference{APIVersion: "v1", Kind: claimKind.Kind, Namespace: claim.GetNamespace(), Name: claim.GetName(), UID: uid}

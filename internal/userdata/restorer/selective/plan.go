@@ -35,6 +35,7 @@ type present struct {
 	objects map[objectName]liveObject
 	// outside has the UID of each owner that is in no namespace, or "" if the restored objects cannot have that owner.
 	outside map[objectName]types.UID
+	backup  string // the time of the one that is being restored
 }
 
 // action is what becomes of an item.

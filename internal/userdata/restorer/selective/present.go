@@ -50,7 +50,7 @@ func (n *namespaceRestore) planNow() (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := present{objects: map[objectName]liveObject{}}
+	now := present{objects: map[objectName]liveObject{}, backup: n.backup}
 	for _, value := range found.Objects {
 		object, err := stored.Decode(value.Data)
 		if err != nil {

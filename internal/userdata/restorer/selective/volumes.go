@@ -146,6 +146,9 @@ func (n *namespaceRestore) prepareData(it *item, saved userdata.Volume, info arc
 	if volume == nil || !relocation.IsBuiltIn(volume) {
 		volume = n.reserve(saved.Object, claim)
 		n.chooseName(volume, claim)
+
+		// It must not outlive an abandoned restore: a later namespace of that name would get its data.
+		volume.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: n.namespace.Name, UID: n.namespace.UID}}
 	} else {
 		saved.Node = cmp.Or(userdata.Classify([]v1.PersistentVolume{*volume}, n.nodeList)[0].Node, saved.Node)
 	}

@@ -136,10 +136,7 @@ func (p *plan) keepOnlyConfiguration() {
 	levels := p.levels()
 	p.steps = slices.DeleteFunc(p.steps, func(s *step) bool {
 		_, isClaim := s.Object.(*v1.PersistentVolumeClaim)
-		lacksOwner := slices.ContainsFunc(s.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
-			return p.byUID[ref.UID] != nil && p.byUID[ref.UID].action == create
-		})
-		return !s.isWritten() || levels[s] > 0 || stored.PodSpec(s.Object) != nil || isClaim || lacksOwner
+		return !s.isWritten() || levels[s] > 0 || stored.PodSpec(s.Object) != nil || isClaim || p.precedesOwner(s)
 	})
 }
 
