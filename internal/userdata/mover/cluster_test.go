@@ -113,9 +113,14 @@ func (c *cluster) addClaim(name string) {
 // volumeOf returns the volume of a claim and its node, or nil.
 func (c *cluster) volumeOf(name string) (*v1.PersistentVolume, *node) {
 	if claim := get[v1.PersistentVolumeClaim](c.api, "persistentvolumeclaims/shop/"+name); claim != nil {
-		if volume := get[v1.PersistentVolume](c.api, "persistentvolumes//"+claim.Spec.VolumeName); volume != nil {
-			return volume, c.nodes[volume.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values[0]]
-		}
+		return c.volumeNamed(claim.Spec.VolumeName)
+	}
+	return nil, nil
+}
+
+func (c *cluster) volumeNamed(name string) (*v1.PersistentVolume, *node) {
+	if volume := get[v1.PersistentVolume](c.api, "persistentvolumes//"+name); volume != nil {
+		return volume, c.nodes[volume.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Values[0]]
 	}
 	return nil, nil
 }
@@ -252,6 +257,9 @@ func (c *cluster) check(isFinished bool) (podsNode string) {
 	expected := map[string]bool{}
 	for _, name := range claims {
 		volume, n := c.volumeOf(name)
+		if volume == nil && !isFinished { // the restore of a namespace fills a volume before it creates the claim
+			volume, n = c.volumeNamed("pvc-" + name)
+		}
 		if volume == nil {
 			continue
 		}
