@@ -26,8 +26,11 @@ func (b Backup) Complete() Backup {
 // schedule that has not saved them. before are the cluster's settings, and after those with the request.
 func ScheduleDefaults(before, after Values, reset []string) Values {
 	had, has := len(before[backupToKey]) > 0, len(after[backupToKey]) > 0
+	// A count that a suspended schedule has saved would cover less time at a shorter interval.
+	resumes := !had && len(before[backupKeepKey]) > 0 && len(after[backupKeepKey]) > 0
+
 	defaults := newSchedule
-	if had && !has {
+	if had && !has || resumes {
 		defaults = Settings{Backup: Backup{}.Complete()}.Values()
 	}
 	return defaults.Only(func(name string) bool {

@@ -53,6 +53,7 @@ func TestOnlyANewScheduleGetsTheNewDefaults(t *testing.T) {
 		"moved":           {on, Values{"backup-to": {"/other"}}, "", ""},
 		"reset":           {on, on, "backup-keep", calendar},
 		"suspended":       {on, Values{"backup-to": nil}, "", "--backup-interval=12h0m0s --backup-keep=14"},
+		"resumed":         {Values{"backup-keep": {"30"}}, Values{"backup-to": {"/nas"}, "backup-keep": {"30"}}, "", "--backup-interval=12h0m0s"},
 	} {
 		if got := ScheduleDefaults(c.before, c.after, []string{c.reset}).String(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
