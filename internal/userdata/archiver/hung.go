@@ -6,11 +6,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/kube/delays"
 	"github.com/proa-project/proa/internal/sys/volumelink"
 )
 
@@ -29,11 +31,40 @@ type probe struct {
 	done     chan struct{}
 }
 
-// touch makes a request that no cache can serve. The backup reports what fails.
+// touch returns when a volume's disk has shown that it responds. The backup reports what fails.
 func touch(volume string) {
-	if dir, err := volumelink.Resolve(volume); err == nil {
-		_ = unix.Statfs(dir, new(unix.Statfs_t))
+	dir, err := volumelink.Resolve(volume)
+	if err != nil {
+		return
 	}
+
+	// A file server gets this request, but a local filesystem serves it from memory.
+	_ = unix.Statfs(dir, new(unix.Statfs_t))
+	var stat unix.Stat_t
+	if unix.Stat(dir, &stat) == nil {
+		awaitProgress(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
+	}
+}
+
+// awaitProgress returns when a block device has completed a request, or has none. A disk that is merely slow thus passes.
+func awaitProgress(statistics string) {
+	before, isBusy := readRequests(statistics)
+	for attempt, completed := 1, before; isBusy && completed == before; attempt++ {
+		time.Sleep(delays.Nth(time.Millisecond, time.Second, attempt))
+		completed, isBusy = readRequests(statistics)
+	}
+}
+
+// readRequests returns a block device's counts of completed reads and writes, and whether it has requests in flight.
+// The kernel's Documentation/block/stat.rst has the format.
+func readRequests(statistics string) (completed [2]string, isBusy bool) {
+	const reads, writes, inFlight = 0, 4, 8
+	data, _ := os.ReadFile(statistics) // a filesystem may have no block device
+	fields := strings.Fields(string(data))
+	if len(fields) <= inFlight {
+		return completed, false
+	}
+	return [2]string{fields[reads], fields[writes]}, fields[inFlight] != "0"
 }
 
 // findHung returns the names in a storage directory for which touch does not return in time.

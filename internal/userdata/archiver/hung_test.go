@@ -62,3 +62,36 @@ func TestAVolumeWhoseDiskHangsFailsOneBackupAndIsLeftOutOfTheNext(t *testing.T) 
 		}
 	})
 }
+
+func TestABlockDeviceHangsOnlyWhileItCompletesNoRequest(t *testing.T) {
+	const idle, busy = "5 0 0 0 7 0 0 0 0 0 0", "5 0 0 0 7 0 0 0 2 9 9"
+	for name, c := range map[string]struct {
+		first, then string
+		hangs       bool
+	}{
+		"idle":          {idle, idle, false},
+		"none":          {"", "", false},
+		"stuck":         {busy, "5 0 0 0 7 0 0 0 3 99 99", true},
+		"slow to read":  {busy, "6 0 0 0 7 0 0 0 2 99 99", false},
+		"slow to write": {busy, "5 0 0 0 8 0 0 0 2 99 99", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			storage := t.TempDir()
+			statistics := filepath.Join(storage, "volume")
+			report := func(text string) {
+				if err := os.WriteFile(statistics, []byte(text), 0o600); err != nil {
+					t.Error(err)
+				}
+			}
+			report(c.first)
+			time.AfterFunc(diskPatience/2, func() { report(c.then) })
+
+			if got := findHung(storage, awaitProgress)["volume"]; got != c.hangs {
+				t.Errorf("%s: hung is %t, want %t", name, got, c.hangs)
+			}
+			synctest.Sleep(diskPatience)
+			report(idle) // ends the probe
+			synctest.Sleep(diskPatience)
+		})
+	}
+}
