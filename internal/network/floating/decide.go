@@ -96,6 +96,8 @@ type decider struct {
 	// belonged is set once the server has held the address, or has had peers. Until then, whoever responds is not
 	// of this cluster, and foreign is set. This may be the restored backup of a cluster that still runs.
 	belonged, foreign bool
+	// accounted is when the address was last free or on a server of this cluster, or else the first step.
+	accounted time.Time
 
 	served      time.Time // when the server was last Serving, or else the first step
 	took        time.Time
@@ -123,6 +125,9 @@ func (d *decider) step(o observation) (a actions) {
 	}
 	d.belonged = d.belonged || o.held || len(o.servers) > 0
 	direct, other := d.listen(o)
+	if d.accounted.IsZero() || o.held || o.now.Sub(d.heard) > silentSteps*tick || d.peers.includeHolder(d.holder) {
+		d.accounted = o.now
+	}
 
 	fitness := o.fitness
 	if fitness.canTake() && (d.foreign || d.peers.inMinority()) {
@@ -194,6 +199,10 @@ func (d *decider) listen(o observation) (direct, other mac) {
 	}
 	return direct, other
 }
+
+// isOnStranger reports whether a machine outside the cluster has the address. Clients must not be sent there: the
+// original of a restored cluster would accept their credentials.
+func (d *decider) isOnStranger(now time.Time) bool { return now.Sub(d.accounted) > overlap }
 
 // shouldLeave reports whether the holder asks for a successor. It keeps the address until that one has it.
 func (d *decider) shouldLeave(o observation) bool {

@@ -141,6 +141,17 @@ func (p peers) reachable(host mac, now time.Time) netip.Addr {
 	return netip.Addr{}
 }
 
+// includeHolder reports whether the host that responds at the address is a server. One with several interfaces may
+// respond with another MAC, so its report counts too.
+func (p peers) includeHolder(holder mac) bool {
+	for addr, kernel := range p.kernels {
+		if kernel.mac == holder || p.reports[addr].Holds {
+			return true
+		}
+	}
+	return false
+}
+
 func (p peers) isLeaving(host mac, now time.Time) bool {
 	for _, r := range p.reports {
 		if r.MAC == host && r.Leaving && now.Sub(r.received) < recent {

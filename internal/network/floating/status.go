@@ -1,6 +1,7 @@
 package floating
 
 import (
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -33,6 +34,8 @@ func (l *Loop) publish(problem error) {
 	case d.foreign:
 		next.Problem = advice.Errorf("the machine with the MAC address %s uses it, or did: once it is free, run %s",
 			d.holder, advice.Run("restart"))
+	case isHeldElsewhere && d.isOnStranger(time.Now()):
+		next.Problem = fmt.Errorf("the machine with the MAC address %s uses it, and is not a server of this cluster", d.holder)
 	case isHeldElsewhere:
 		next.Holder = l.nameOf(d.holder)
 	}
