@@ -91,7 +91,8 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
 	cmd.MarkFlagsMutuallyExclusive("settings", "volumes")
 	cmd.MarkFlagsMutuallyExclusive("volumes-dir", "export")
 	cmd.Flags().BoolVar(&opts.Force, "force", false,
-		"restore even if other servers of the cluster are running, undo restores out of order, or stop pods that cannot be evicted")
+		"restore even if other servers of the cluster are running, or undo restores out of order; "+
+			"with --overwrite, stop pods that cannot be evicted; otherwise, with --to-node, declare that the claims' hosts are off")
 	opts.addPartFlags(cmd)
 	return cmd
 }

@@ -73,22 +73,25 @@ func (o *operation) checkOff(cp *newCopy) error {
 		node, err := o.API.CoreV1().Nodes().Get(o.ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
-			o.warnDeleted(name)
+			o.warnOff(name, "it has left the cluster")
 		case err != nil:
 			return err
 		case nodemeta.IsReady(node):
 			return fmt.Errorf("node %s is up, and may have newer data of claim %s, or a pod that uses it", name, cp.claim)
-		case !outofservice.IsDeclared(node):
+		case outofservice.IsDeclared(node):
+		case o.declaresOff:
+			o.warnOff(name, "of --force")
+		default:
 			return outofservice.Error{Node: name, Claim: cp.claim}
 		}
 	}
 	return nil
 }
 
-// warnDeleted warns once for each node whose deletion stands in for the taint.
-func (o *operation) warnDeleted(node string) {
+// warnOff names a declaration that is less explicit than the taint, once for each node.
+func (o *operation) warnOff(node, reason string) {
 	if _, isRepeated := o.warned.LoadOrStore(node, true); !isRepeated {
-		o.Notify.Warnf("node %s has left the cluster. If its host is on, its pods may still be running: turn it off", node)
+		o.Notify.Warnf("the host of node %s counts as off, because %s. If it is on, its pods may still be running: turn it off", node, reason)
 	}
 }
 

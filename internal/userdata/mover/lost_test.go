@@ -102,7 +102,6 @@ func TestNoCommandTakesAClaimFromAHostThatMayBeOn(t *testing.T) {
 		"a namespace": restore(nil),
 		"a claim":     restore(func(c *selective.Config) { c.Claim = "data" }),
 		"--overwrite": restore(func(c *selective.Config) { c.Overwrite = true }),
-		"--force":     restore(func(c *selective.Config) { c.Cluster.Force = true }),
 		"--overwrite --force": restore(func(c *selective.Config) {
 			c.Overwrite = true
 			c.Cluster.Force = true
@@ -146,20 +145,23 @@ func TestAMoveNeedsItsSourceEvenIfThatIsDeclaredOff(t *testing.T) {
 	})
 }
 
-func TestTheDeletionOfTheNodeDeclaresAHostOff(t *testing.T) {
+func TestForceOrTheDeletionOfTheNodeDeclaresAHostOff(t *testing.T) {
 	backup := backUp(t)
-	inCluster(t, func(c *cluster) {
-		c.keepers = []*node{c.nodes["a"]}
-		c.setHost("a", false, undeclared)
-		c.mu.Lock()
-		c.put("nodes", nodeObject("a"), true)
-		c.mu.Unlock()
-
-		datatest.Check(c.T, c.restoreOnB(backup, nil))
-		if node := c.check(true); node != "b" {
-			c.Errorf("the pod is on node %q, want b", node)
-		}
-	})
+	for _, isDeleted := range []bool{false, true} {
+		inCluster(t, func(c *cluster) {
+			c.keepers = []*node{c.nodes["a"]}
+			c.setHost("a", false, undeclared)
+			if isDeleted {
+				c.mu.Lock()
+				c.put("nodes", nodeObject("a"), true)
+				c.mu.Unlock()
+			}
+			datatest.Check(c.T, c.restoreOnB(backup, func(config *selective.Config) { config.Cluster.Force = !isDeleted }))
+			if node := c.check(true); node != "b" {
+				c.Errorf("the pod is on node %q, want b", node)
+			}
+		})
+	}
 }
 
 // afterStaging calls do when a node has staged a copy.

@@ -27,7 +27,9 @@ type operation struct {
 
 	// silent are the nodes that examine does not ask again, because each request would take its whole timeout.
 	silent []string
-	warned sync.Map // the nodes that warnDeleted has named
+	// declaresOff means that the user has declared the hosts of all silent nodes to be off.
+	declaresOff bool
+	warned      sync.Map // the nodes that warnOff has named
 }
 
 func (c *command) newOperation(ctx context.Context) *operation {

@@ -69,6 +69,7 @@ func (c Cluster) BeginRestore(ctx context.Context, options RestoreOptions) (*Res
 		return nil, err
 	}
 	r := &Restore{operation: cmd.newOperation(ctx), options: options}
+	r.declaresOff = c.Force && !options.Overwrite // with that, the flag is about evictions
 	if options.ToNode != "" {
 		if _, err := r.target(options.ToNode); err != nil {
 			r.Close()
