@@ -1,6 +1,7 @@
 package selective
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -112,6 +113,10 @@ func makePlan(items []*item, now present, overwrite bool) (*plan, error) {
 		if isTerminating && !s.isOmitted && !p.isLeftToController(s) {
 			return nil, terminatingError(stored.Title(s.Object))
 		}
+		if s.action == replace && deletesClaims(s) {
+			return nil, fmt.Errorf("%s had fewer replicas, and would delete the claims of the others: save their data, and scale it down first",
+				stored.Title(s.Object))
+		}
 	}
 	for _, s := range p.steps {
 		if s.isWritten() {
@@ -199,6 +204,24 @@ func isReplaceable(s *step) bool {
 		}
 	}
 	return s.GetDeletionTimestamp() == nil
+}
+
+// deletesClaims reports whether a replacement would make a StatefulSet delete claims, whose data the backup lacks.
+func deletesClaims(s *step) bool {
+	saved, ok := s.Object.(*appsv1.StatefulSet)
+	if !ok {
+		return false
+	}
+	ordinals := func(set *appsv1.StatefulSet) (first, end int32) {
+		first = ptr.Deref(set.Spec.Ordinals, appsv1.StatefulSetOrdinals{}).Start
+		return first, first + ptr.Deref(set.Spec.Replicas, 1)
+	}
+
+	first, end := ordinals(saved)
+	liveFirst, liveEnd := ordinals(s.live.Object.(*appsv1.StatefulSet))
+	removesReplicas := liveFirst < liveEnd && (liveFirst < first || liveEnd > end)
+	policy := saved.Spec.PersistentVolumeClaimRetentionPolicy
+	return removesReplicas && policy != nil && policy.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType
 }
 
 // isBlankAccount reports whether an object is the default account as a controller has made it for a new namespace.

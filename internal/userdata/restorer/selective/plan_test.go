@@ -116,6 +116,27 @@ func TestAControllerThatHasOutlivedTheBackupKeepsItsWork(t *testing.T) {
 	}
 }
 
+func TestNoOverwriteMakesAStatefulSetDeleteNewerClaims(t *testing.T) {
+	const deletes = "persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}"
+	for _, c := range []struct {
+		saved, live string
+		isRejected  bool
+	}{
+		{"replicas: 2, " + deletes, "replicas: 3", true},
+		{"replicas: 2, ordinals: {start: 1}, " + deletes, "replicas: 2", true},
+		{"replicas: 2, " + deletes, "replicas: 1", false},
+		{"replicas: 2, " + deletes, "replicas: 0, ordinals: {start: 5}", false},
+		{"replicas: 2", "replicas: 3, " + deletes, false},
+	} {
+		live := parse(t, "apps/v1 StatefulSet db spec: {"+c.live+"}")
+		now := present{objects: map[objectName]liveObject{nameOf(live): {live, 1}}}
+		_, err := makePlan(itemsOf(t, "apps/v1 StatefulSet db spec: {"+c.saved+"}"), now, true)
+		if (err != nil) != c.isRejected {
+			t.Errorf("%s over %s: got the error %v, want one: %t", c.saved, c.live, err, c.isRejected)
+		}
+	}
+}
+
 func TestNoRestoredObjectLacksAnOwnerThatItHad(t *testing.T) {
 	p := planOf(t, itemsOf(t, "x.test/v1 Db d", "v1 Secret s<Db/d"), false, "new x.test/v1 Db d")
 	if got, want := p.steps[1].GetOwnerReferences()[0].UID, p.steps[0].live.GetUID(); got != want {
