@@ -122,9 +122,9 @@ for platform in darwin/arm64 windows/amd64 linux/arm64; do
   lint "$root" "$tags" GOOS=${platform%/*} GOARCH=${platform#*/} CGO_ENABLED=0
 done
 
-# lint_module DIRECTORY lints a module that is not in the workspace.
+# lint_module DIRECTORY lints a module that is not in the workspace. gocritic cannot load hack/lintrules there.
 lint_module() {
-  local patterns=(./...)
+  local patterns=(./...) run=(run --disable gocritic "${run[@]:1}")
   GOWORK=off lint "$root/$1" "$tags"
 }
 for module in $(git ls-files '*/go.mod' ':!pkg/go.mod'); do lint_module "$(dirname "$module")"; done

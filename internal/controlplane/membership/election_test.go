@@ -70,7 +70,7 @@ func TestGracefulStopHandsOverImmediately(t *testing.T) {
 		}
 		stop()
 		<-first.ended
-		time.Sleep(time.Millisecond)
+		synctest.Sleep(time.Millisecond)
 		if !second.leading.Load() {
 			t.Error("the lease was not released")
 		}
@@ -114,20 +114,20 @@ func TestACandidateTakesOverWhenTheLeaseExpiresAndNoSooner(t *testing.T) {
 		c := start(ctx, t, client, "new", always(Several))
 
 		// Two renewals are in the same second, and the old leader's clock is an hour slow.
-		for _, pause := range []time.Duration{1300, 2900, 1100, 300} {
+		for _, milliseconds := range []int{1300, 2900, 1100, 300} {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(pause * time.Millisecond)
+			synctest.Sleep(time.Duration(milliseconds) * time.Millisecond)
 			lease.Spec.RenewTime = new(metav1.NewMicroTime(time.Now().Add(-time.Hour)))
 			lease, err = leases.Update(t.Context(), lease, metav1.UpdateOptions{})
 		}
 
-		time.Sleep(Several.Duration - time.Millisecond)
+		synctest.Sleep(Several.Duration - time.Millisecond)
 		if c.terms.Load() > 0 {
 			t.Error("the candidate leads before the Lease has expired")
 		}
-		time.Sleep(2 * time.Millisecond)
+		synctest.Sleep(2 * time.Millisecond)
 		if !c.leading.Load() {
 			t.Error("the candidate does not lead when the Lease has expired")
 		}

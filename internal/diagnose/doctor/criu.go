@@ -52,7 +52,7 @@ func saveProcess(user uint32, withSocket bool) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }() // it is temporary
 
 	target := exec.Command("sleep", "60")
 	target.Dir = "/"

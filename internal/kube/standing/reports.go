@@ -150,6 +150,6 @@ func countSilent(votes map[*v1.Node]Standing) (count int) {
 // if the Service gives the pod a DNS name of its own.
 func Withdraws(s *v1.Service, hasHostname bool) bool {
 	isNodeLocal := s.Spec.InternalTrafficPolicy != nil && *s.Spec.InternalTrafficPolicy == v1.ServiceInternalTrafficPolicyLocal
-	return len(s.Spec.Selector) > 0 && !s.Spec.PublishNotReadyAddresses && !isNodeLocal &&
-		!(hasHostname && s.Spec.ClusterIP == v1.ClusterIPNone)
+	namesPod := hasHostname && s.Spec.ClusterIP == v1.ClusterIPNone
+	return len(s.Spec.Selector) > 0 && !s.Spec.PublishNotReadyAddresses && !isNodeLocal && !namesPod
 }

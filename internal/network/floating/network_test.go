@@ -130,8 +130,6 @@ func (n *network) step(h *host) {
 	if h.fitness != Standby {
 		h.rules = a.rules
 	}
-	if a.take || a.release {
-	}
 	if a.take {
 		n.takes++
 	}

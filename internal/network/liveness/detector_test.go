@@ -104,8 +104,8 @@ func TestPacketLossKillsNobody(t *testing.T) {
 
 func TestLongRoundTripsKillNobody(t *testing.T) {
 	simulate(t, 3, 3, func(w *world) {
-		for _, latency := range []time.Duration{150, 500, 900, 20} {
-			w.latency = latency * time.Millisecond
+		for _, milliseconds := range []int{150, 500, 900, 20} {
+			w.latency = time.Duration(milliseconds) * time.Millisecond
 			w.run(20 * time.Second)
 		}
 		w.expectNoVerdicts()

@@ -63,7 +63,7 @@ func (s *Service) checkpoint(ctx context.Context, c *container, location string)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 
 	reserve := s.cfg.Reserve()
 	if err := s.checkRoomForMemory(ctx, c, dir, reserve); err != nil {

@@ -35,7 +35,7 @@ func (r *Runtime) Checkpoint(id, dir string, fifos []string) error {
 	}
 
 	scratch := filepath.Join(dir, "libcontainer")
-	defer os.RemoveAll(scratch)
+	defer func() { _ = os.RemoveAll(scratch) }()
 	c, err := r.loadForCRIU(id, scratch, fifos)
 	if err != nil {
 		return fmt.Errorf("load container: %w", err)

@@ -80,7 +80,7 @@ func withLab(ctx context.Context, binary string, hosts int, measure func(labRun)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(dir)
+	defer func() { _ = os.Remove(dir) }() // it is empty and temporary
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l := labRun{ctx: ctx}

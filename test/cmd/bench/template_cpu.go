@@ -66,7 +66,7 @@ func hostCPU() (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	var user, nice, system, idle, iowait, irq, softirq time.Duration
+	var user, nice, system, idle, iowait, irq, softirq int64
 	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &iowait, &irq, &softirq)
-	return (user + nice + system + irq + softirq) * 10 * time.Millisecond, err
+	return time.Duration(user+nice+system+irq+softirq) * 10 * time.Millisecond, err
 }
