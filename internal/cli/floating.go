@@ -9,11 +9,14 @@ import (
 	"slices"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/proa-project/proa/internal/cluster/access/connect"
 	"github.com/proa-project/proa/internal/cluster/state/control"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/network/floating"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
@@ -37,10 +40,32 @@ func checkFloatingIP(ctx context.Context, previous netip.Addr, c config.Config) 
 	if cluster.Server != "" {
 		return fmt.Errorf("this host is a node of the cluster at %s: set --floating-ip on one of its servers", cluster.Server)
 	}
-	if err := floating.Check(ctx, c.Layout, cluster.ID, address, c.Bound()); err != nil {
+	if err := floating.Check(ctx, c.Layout, cluster.ID, address, c.Bound(), addressOwners(ctx, c.Layout)); err != nil {
 		return fmt.Errorf("--floating-ip %s: %w", address, err)
 	}
 	return nil
+}
+
+// addressOwners returns the node of each address of the cluster's hosts, or nil if no API server responds.
+func addressOwners(ctx context.Context, l layout.Layout) map[netip.Addr]string {
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	access, err := connect.Local(ctx, l)
+	if err != nil || access.API == nil {
+		return nil
+	}
+	nodes, err := access.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return nil
+	}
+
+	owners := map[netip.Addr]string{}
+	for _, n := range nodes.Items {
+		for _, addr := range nodemeta.HostAddressesOf(&n) {
+			owners[addr] = n.Name
+		}
+	}
+	return owners
 }
 
 // floatingURL returns the URL of the local API server with the floating IP as its host, or "" if clients should not use one.

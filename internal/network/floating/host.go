@@ -80,10 +80,13 @@ func Remove(l layout.Layout, keep netip.Addr) error {
 }
 
 // Check returns an error unless the address is in a subnet of this host, and is unused or held by a server of the cluster.
-// It takes up to a second. cluster is "" for a new one.
-func Check(ctx context.Context, host layout.Layout, cluster string, address, bind netip.Addr) error {
+// It takes up to a second. cluster is "" for a new one. owners has the node of each permanent address, which may be off.
+func Check(ctx context.Context, host layout.Layout, cluster string, address, bind netip.Addr, owners map[netip.Addr]string) error {
 	if load(host).Address == address {
 		return nil // from a start that has not saved its settings
+	}
+	if node, isOwned := owners[address]; isOwned {
+		return fmt.Errorf("the node %s already uses it: choose an unused address", node)
 	}
 	l, held, err := findLink(address, bind)
 	if err != nil {
