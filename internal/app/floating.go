@@ -57,7 +57,7 @@ func (s *system) startFloatingIP(ctx context.Context, components *errgroup.Group
 	servers := func() []floating.Server { return s.otherServers(nodes.Lister()) }
 	loop := floating.New(floating.Config{
 		Layout: s.layout, Cluster: s.cluster.ID, Node: s.cluster.Node,
-		Address: address, Bind: s.config.Bound(), APIPort: uint16(s.cluster.APIPort),
+		Address: address, Bind: s.config.Bound(), APIPort: uint16(s.cluster.APIPort), Pods: s.cluster.Ranges.Pods(),
 		Servers: servers, Fitness: s.newFitness(), Filter: s.network.get().Filter, Announce: s.announceFloatingIP, Log: s.log,
 	})
 	s.controlPlane.floating.set(loop)

@@ -40,6 +40,7 @@ type Config struct {
 	Address netip.Addr
 	Bind    netip.Addr // --bind-address, if any
 	APIPort uint16
+	Pods    []netip.Prefix // the cluster's pod ranges
 	// Servers returns the other servers in a stable order, whether they run or not.
 	Servers func() []Server
 	Fitness func() Fitness
@@ -68,7 +69,7 @@ type Loop struct {
 	renewed   time.Time
 	applied   *rules
 	announced bool
-	noRelay   bool // the kernel lacks nftables' dup
+	noRelay   netip.Addr // the relay that the kernel has rejected, perhaps because it lacks nftables' dup
 }
 
 // New returns a Loop that has not touched the host yet.
@@ -241,18 +242,20 @@ func (l *Loop) act(a actions, renew bool) error {
 
 func (l *Loop) apply(r rules) error {
 	c := l.config
-	if l.noRelay {
+	if r.relay == l.noRelay {
 		r.relay = netip.Addr{}
+	} else {
+		l.noRelay = netip.Addr{} // the cause may have passed by the next move
 	}
 	if c.Filter == nil || (l.applied != nil && *l.applied == r) {
 		return nil
 	}
 
 	l.applied = &r
-	err := c.Filter.Apply(r.compile(tableID(c.Layout.ID, c.Address), c.Address, l.link, c.APIPort))
+	err := c.Filter.Apply(r.compile(c, l.link))
 	if err != nil && r.relay.IsValid() {
-		c.Log.Warn("Established connections to the floating IP end when it moves here", "err", err)
-		l.noRelay = true
+		c.Log.Warn("Connections to the floating IP that its previous holder has accepted will end", "err", err)
+		l.noRelay = r.relay
 		return l.apply(r)
 	}
 	return err

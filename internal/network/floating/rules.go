@@ -27,26 +27,38 @@ func tableID(hostID string, address netip.Addr) nft.TableID {
 
 // compile returns the whole table. Load balancers need no rules here: the proxy of every server translates them at the
 // floating IP, so their connections outlast the address on a host.
-func (r rules) compile(table nft.TableID, address netip.Addr, l link, apiPort uint16) *nft.Change {
+func (r rules) compile(c Config, l link) *nft.Change {
+	address := c.Address
 	family := nft.FamilyOf(address)
 	toAddress := family.Daddr().In(netip.PrefixFrom(address, address.BitLen()))
 	fromLink := nft.FromLink(l.name)
 	tcp := nft.Protocol.Is(unix.IPPROTO_TCP)
 	drop := nft.Drop.Do()
 
-	change := nft.NewChange(table)
+	change := nft.NewChange(tableID(c.Layout.ID, address))
 	base := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority, all ...nft.Rule) {
 		change.PutChain(nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: priority}, Rules: all})
 	}
 
 	// The API is translated for the same reason, and because with --bind-address it does not listen at this address.
-	api := func(match nft.Statement) nft.Rule {
-		to := netip.AddrPortFrom(l.own.Addr(), apiPort)
-		return nft.Rule{toAddress, tcp, nft.Dport.Between(apiPort, apiPort), match, family.DNATTo(to)}
+	api := func(match nft.Statement, do ...nft.Statement) nft.Rule {
+		return append(nft.Rule{toAddress, tcp, nft.Dport.Between(c.APIPort, c.APIPort), match}, do...)
 	}
-	beforeServices := *nftables.ChainPriorityNATDest - 2
-	base("api", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, beforeServices, api(fromLink), api(nft.ToThisNode()))
-	base("api_output", nftables.ChainTypeNAT, nftables.ChainHookOutput, beforeServices, api(nft.ToThisNode()))
+	translate := family.DNATTo(netip.AddrPortFrom(l.own.Addr(), c.APIPort))
+
+	// firewalld accepts whatever has been translated, so the copy of the input chains must judge clients other than pods.
+	var expose nft.Rule
+	for _, pods := range family.Only(c.Pods) {
+		expose = append(expose, family.Saddr().NotIn(pods))
+	}
+	expose = append(expose, nft.SetMark(nft.ExposedMark))
+
+	// This precedes the Services, and nft.ExemptChain, which spares nobody at the host's own address either.
+	first := *nftables.ChainPriorityNATDest - 3
+	base("api", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, first,
+		api(fromLink, expose...), api(fromLink, translate),
+		api(nft.ToThisNode(), expose...), api(nft.ToThisNode(), translate))
+	base("api_output", nftables.ChainTypeNAT, nftables.ChainHookOutput, first, api(nft.ToThisNode(), translate))
 
 	// Two hosts must not pass a packet back and forth.
 	base("untranslated", nftables.ChainTypeFilter, nftables.ChainHookForward, *nftables.ChainPriorityMangle,
