@@ -188,7 +188,8 @@ func TestPruningAfterTheAddonsRemovalDeletesOnlyWhatItCreated(t *testing.T) {
 func TestRemovingTheAddonDeletesARenamedTraefik(t *testing.T) {
 	f := newFleet(t, 1)
 	ctx, get := t.Context(), metav1.GetOptions{}
-	edited := strings.Replace(string(ingressManifest), "name: traefik\n  namespace:", "name: edge\n  namespace:", 1) +
+	const deployment = "kind: Deployment\nmetadata:\n  name: "
+	edited := strings.Replace(string(ingressManifest), deployment+"traefik", deployment+"edge", 1) +
 		"---\n{apiVersion: v1, kind: Service, metadata: {name: metrics, namespace: proa-ingress}, " +
 		"spec: {selector: {app.kubernetes.io/name: traefik}, ports: [{port: 9100}]}}\n"
 	f.write(0, ingressFile, edited)
