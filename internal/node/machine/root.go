@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/whiteout"
 )
 
 var (
@@ -84,11 +85,7 @@ func (m *Machine) mountSystem() error {
 // hide makes a later overlay omit the host's files in a directory. Covering them with a mount would not do, because a
 // subPath has no submounts.
 func (m *Machine) hide(dir string) error {
-	opaque := "trusted.overlay.opaque"
-	if userns.RunningInUserNS() {
-		opaque = "user.overlay.opaque"
-	}
-	return m.files().atDir(dir, func(own string) error { return unix.Setxattr(own, opaque, []byte("y"), 0) })
+	return m.files().atDir(dir, func(own string) error { return unix.Setxattr(own, whiteout.OpaqueXattr(), []byte("y"), 0) })
 }
 
 func (m *Machine) overlay(dir, workDir string) error {

@@ -77,7 +77,7 @@ func (s *Service) checkpoint(ctx context.Context, c *container, location string)
 		return err
 	}
 
-	if err := writeLayer(ctx, reserve.Guard(archive, archive), dir); err != nil {
+	if err := writeLayer(ctx, reserve.Guard(archive, archive), dir, ""); err != nil {
 		return err
 	}
 	return publish(archive, location)
@@ -128,7 +128,7 @@ func (s *Service) addContainerFiles(ctx context.Context, c *container, dir strin
 		writeFile(dir, "config.dump", asJSON(config)),
 		writeFile(dir, "status.dump", asJSON(status)),
 		writeFile(dir, "status", asJSON(state)),
-		writeFile(dir, "rootfs-diff.tar", func(w io.Writer) error { return writeLayer(ctx, w, layer) }),
+		writeFile(dir, "rootfs-diff.tar", func(w io.Writer) error { return writeLayer(ctx, w, layer, s.rootfs(c.id)) }),
 		writeFile(dir, "container.log", func(w io.Writer) error { return copyLog(w, record.LogPath) }),
 	)
 }

@@ -40,7 +40,8 @@ func (r *Runtime) Checkpoint(id, dir string, fifos []string) error {
 	if err != nil {
 		return fmt.Errorf("load container: %w", err)
 	}
-	if status, err := c.Status(); err != nil || status == libcontainer.Stopped { // another process may have its PID
+	status, err := c.Status()
+	if err != nil || status == libcontainer.Stopped { // another process may have its PID
 		return cmp.Or(err, libcontainer.ErrNotRunning)
 	}
 
@@ -48,6 +49,9 @@ func (r *Runtime) Checkpoint(id, dir string, fifos []string) error {
 	config := c.Config()
 	err = inNetwork(config.Namespaces.PathOf(configs.NEWNET), func() error { return c.Checkpoint(options) })
 	if err != nil {
+		if status == libcontainer.Running {
+			_ = c.Resume() // CRIU leaves the cgroup frozen if it is killed, and otherwise this fails
+		}
 		log, _ := os.ReadFile(filepath.Join(dir, "dump.log")) // CRIU may have failed before it had a log
 		return fmt.Errorf("CRIU: %s", cmp.Or(criulog.Cause(log), err.Error()))
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/sys/hosttest"
+	"github.com/proa-project/proa/internal/sys/whiteout"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -140,7 +141,7 @@ func fillWithEverything(t *testing.T) func(string) {
 		at := func(name string) string { return filepath.Join(dir, name) }
 		netRaw := []byte("\x01\x00\x00\x02\x00\x20\x00\x00" + strings.Repeat("\x00", 12))
 		must(t,
-			os.Mkdir(at("opaque"), 0o750), unix.Setxattr(at("opaque"), opaqueXattr(), []byte("y"), 0), os.Chown(at("opaque"), 7, 8),
+			os.Mkdir(at("opaque"), 0o750), unix.Setxattr(at("opaque"), whiteout.OpaqueXattr(), []byte("y"), 0), os.Chown(at("opaque"), 7, 8),
 			os.WriteFile(at("opaque/ping"), []byte("binary"), 0o755), os.Chown(at("opaque/ping"), 3_000_000, 8), unix.Chmod(at("opaque/ping"), 0o4755),
 			unix.Setxattr(at("opaque/ping"), "security.capability", netRaw, 0), unix.Setxattr(at("opaque/ping"), "user.note", []byte("\x00\xff"), 0),
 			os.Link(at("opaque/ping"), at("ping\xff")), os.Symlink("/etc/passwd", at("link")),

@@ -13,6 +13,8 @@ import (
 
 	"github.com/containerd/continuity/sysx"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/whiteout"
 )
 
 var tarTypes = map[uint32]byte{
@@ -51,9 +53,9 @@ func (l layerWriter) write(path string) error {
 	if err != nil {
 		return err
 	}
-	opaque := h.Typeflag == tar.TypeDir && attrs[opaqueXattr()] == "y"
+	opaque := h.Typeflag == tar.TypeDir && attrs[whiteout.OpaqueXattr()] == "y"
 	if opaque {
-		delete(attrs, opaqueXattr())
+		delete(attrs, whiteout.OpaqueXattr())
 	}
 	// Write the xattrs for hard links too: extracting a link calls chown again, which clears file capabilities.
 	for name, value := range attrs {
@@ -63,7 +65,7 @@ func (l layerWriter) write(path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	if opaque {
-		return l.tar.WriteHeader(&tar.Header{Name: filepath.Join(h.Name, opaqueMark), Typeflag: tar.TypeReg})
+		return l.tar.WriteHeader(&tar.Header{Name: filepath.Join(h.Name, whiteout.Opaque), Typeflag: tar.TypeReg})
 	}
 	if h.Size == 0 {
 		return nil
@@ -94,7 +96,7 @@ func (l layerWriter) header(path string) (*tar.Header, error) {
 	}
 	switch {
 	case h.Typeflag == tar.TypeChar && st.Rdev == 0:
-		h.Typeflag, h.Name = tar.TypeReg, filepath.Join(filepath.Dir(name), whiteoutPrefix+filepath.Base(name))
+		h.Typeflag, h.Name = tar.TypeReg, filepath.Join(filepath.Dir(name), whiteout.Prefix+filepath.Base(name))
 	case h.Typeflag == tar.TypeSymlink:
 		h.Linkname, err = os.Readlink(path)
 	case h.Typeflag == tar.TypeReg && l.names[st.Ino] != "":
