@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/moby/sys/userns"
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/sys/criulog"
@@ -21,12 +22,20 @@ const nobody = 65534
 
 // CRIUChecks returns the checks of container checkpoints. They save real processes, because `criu check` passes on hosts
 // where CRIU can save no server.
-func CRIUChecks() []Check {
-	if _, err := exec.LookPath("criu"); err != nil {
+func CRIUChecks() []Check { return criuChecks(os.Geteuid() == 0 && !userns.RunningInUserNS()) }
+
+func criuChecks(isHostsRoot bool) []Check {
+	unavailable := func(reason string) []Check {
 		return []Check{{
 			Name: "CRIU", Remedy: "Only container checkpoints need it", Optional: true,
-			Try: func() error { return errors.New("not installed") },
+			Try: func() error { return errors.New(reason) },
 		}}
+	}
+	if _, err := exec.LookPath("criu"); err != nil {
+		return unavailable("not installed")
+	}
+	if !isHostsRoot { // the trials would fail, and blame CRIU's release
+		return unavailable("needs the host's root")
 	}
 
 	return []Check{
