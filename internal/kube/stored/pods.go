@@ -37,11 +37,33 @@ func PodSpec(object runtime.Object) *v1.PodSpec {
 // WrittenOutside returns the names of the volumes in which a copy of a pod would write to the original's files.
 func WrittenOutside(spec *v1.PodSpec) (names []string) {
 	for _, v := range spec.Volumes {
-		if isShared := v.HostPath != nil || v.NFS != nil && !v.NFS.ReadOnly; isShared && isWritten(spec, v.Name) {
+		if isSharedWritable(v.VolumeSource) && isWritten(spec, v.Name) {
 			names = append(names, v.Name)
 		}
 	}
 	return names
+}
+
+// isSharedWritable reports whether a volume's data may be outside its pod, and can be changed. Claims have their own rules.
+func isSharedWritable(s v1.VolumeSource) bool {
+	switch {
+	case s.NFS != nil:
+		return !s.NFS.ReadOnly
+	case s.CSI != nil: // only the driver knows whether its attributes name a share
+		return s.CSI.ReadOnly == nil || !*s.CSI.ReadOnly
+	}
+
+	// Zero the sources that belong to the pod, and claims. Anything left is a host's path, a disk or a share.
+	s.EmptyDir = nil
+	s.GitRepo = nil
+	s.Image = nil
+	s.Secret = nil
+	s.ConfigMap = nil
+	s.DownwardAPI = nil
+	s.Projected = nil
+	s.PersistentVolumeClaim = nil
+	s.Ephemeral = nil
+	return s != v1.VolumeSource{}
 }
 
 func isWritten(spec *v1.PodSpec, volume string) bool {
