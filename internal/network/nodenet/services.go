@@ -125,8 +125,8 @@ func (n *Network) makePolicies(ctx context.Context, clients *kubeclient.Set, com
 	informers := n.cfg.SafeMode.Informers(ctx, safemode.NetworkPolicy, clients.Informers)
 	n.Policies, err = policy.New(policy.Config{
 		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Informers: informers, Pods: n.KnownPods, Filter: n.Filter, Log: n.cfg.Log,
-		SubjectsFile: n.cfg.Layout.PolicySubjects(),
-		DNS:          n.resolvers(), Drops: n.logRules(), Recorder: clients.Recorder("network-policy", n.cfg.Cluster.Node),
+		SubjectsFile: n.cfg.Layout.PolicySubjects(), API: clients.Services.NetworkingV1(),
+		DNS: n.resolvers(), Drops: n.logRules(), Recorder: clients.Recorder("network-policy", n.cfg.Cluster.Node),
 	})
 	if err == nil && n.cfg.Agent {
 		components.Go(func() error { n.KnownPods.RunWithContext(ctx); return nil })

@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	networkingclient "k8s.io/client-go/kubernetes/typed/networking/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
@@ -32,9 +33,10 @@ type PacketFilter interface {
 type Config struct {
 	ClusterID string
 	Node      string
-	Informers informer.Factory          // for NetworkPolicies and Namespaces
-	Pods      cache.SharedIndexInformer // pods on all nodes
-	DNS       []Resolver                // one per IP family of the cluster
+	Informers informer.Factory                       // for NetworkPolicies and Namespaces
+	Pods      cache.SharedIndexInformer              // pods on all nodes
+	API       networkingclient.NetworkPoliciesGetter // for what the informers may not have yet
+	DNS       []Resolver                             // one per IP family of the cluster
 	Filter    PacketFilter
 	Drops     nft.Log
 	Recorder  record.EventRecorder
@@ -59,12 +61,13 @@ type Controller struct {
 
 // New returns a Controller and registers its informer handlers. Policies are not enforced until Run is called.
 func New(c Config) (*Controller, error) {
-	if c.ClusterID == "" || c.Node == "" || c.Informers == nil || c.Pods == nil || len(c.DNS) == 0 || c.Filter == nil || c.Recorder == nil || c.Log == nil {
+	hasSources := c.Informers != nil && c.Pods != nil && c.API != nil
+	if c.ClusterID == "" || c.Node == "" || !hasSources || len(c.DNS) == 0 || c.Filter == nil || c.Recorder == nil || c.Log == nil {
 		return nil, errors.New("networkpolicy: all fields of Config are required")
 	}
 	p := &Controller{config: c, changed: make(chan struct{}, 1), ready: make(chan struct{}), attached: map[string]Attachment{}}
 	p.subjects = loadSubjects(c.SubjectsFile)
-	p.copies = newCopies()
+	p.copies = newCopies(c.API)
 	for _, dns := range c.DNS {
 		family := nft.FamilyOf(dns.Addr)
 		m := NewModel(nft.TableID{Family: family.Table, Name: "proa-policy-" + c.ClusterID}, family, dns)
@@ -142,13 +145,7 @@ func (p *Controller) setNamespace(o *v1.Namespace, exists bool) {
 	for _, m := range p.models {
 		m.SetNamespace(o.Name, labels)
 	}
-
-	select {
-	case <-p.ready:
-		p.copies.setNamespace(o, exists, false)
-	default:
-		p.copies.setNamespace(o, exists, true)
-	}
+	p.copies.setNamespace(o, exists)
 }
 
 // setPolicy adds, updates or removes a NetworkPolicy. It compiles the policy before taking the lock, so that a large

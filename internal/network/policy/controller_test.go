@@ -18,6 +18,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	k8stesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/proa-project/proa/internal/kube/copymark"
@@ -47,7 +49,7 @@ func testController(t *testing.T) (*Controller, *memoryFilter, *record.FakeRecor
 	factory, filter, events := informer.New(fake.NewClientset()), &memoryFilter{Table: nft.NewTable(testTable)}, record.NewFakeRecorder(10)
 	c, err := New(Config{
 		ClusterID: "test", Node: "here", Informers: factory, Pods: informer.Pods(factory).Informer(), DNS: []Resolver{testDNS},
-		Filter: filter, Recorder: events, Log: slog.New(slog.DiscardHandler),
+		API: fake.NewClientset().NetworkingV1(), Filter: filter, Recorder: events, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -113,40 +115,68 @@ func TestNoPodIsAttachedUntilRulesAreInstalled(t *testing.T) {
 }
 
 func TestAPodOfACopyWaitsForThePolicyThatIsolatesIt(t *testing.T) {
-	cancelled, cancel := context.WithCancel(t.Context())
-	cancel()
 	mark := map[string]string{copymark.Key: "shop"}
-	namespace := &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "copy", Annotations: mark}}
-	isolating := &networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "copy", Name: "closed", Labels: mark}}
-	for events, starts := range map[string]bool{
-		"": false, "namespace": false, "policy": false, "namespace policy": true, "policy namespace": true,
-		"namespace policy allow namespace": true, "namespace policy allow delete namespace": false,
+	ordinary := &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
+	copied := &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n", Annotations: mark}}
+	isolating := &networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "closed", Labels: mark}}
+	other := &networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "other"}}
+
+	const never = time.Hour
+	for _, row := range []struct {
+		seen, api string
+		wait      time.Duration
+	}{
+		{"ordinary", "down", 0},
+		{"", "open", 0},
+		{"copy policy", "down", 0},
+		{"policy other", "down", 0},
+		{"copy", "open", 0},
+		{"copy policy allow", "open", 0},
+		{"", "down", never},
+		{"copy", "down", never},
+		{"", "isolated", never},
+		{"copy other", "isolated", never},
+		{"ordinary copy", "isolated", never},
+		{"ordinary delete", "isolated", never},
+		{"copy policy allow", "isolated", never},
+		{"copy late", "isolated", time.Minute},
 	} {
-		c, _, _ := testController(t)
-		for event := range strings.FieldsSeq(events) {
-			if event == "policy" || event == "allow" {
-				c.setPolicy(isolating, event == "policy")
-			} else {
-				c.setNamespace(namespace, event == "namespace")
+		synctest.Test(t, func(t *testing.T) {
+			api := fake.NewClientset(other)
+			switch row.api {
+			case "isolated":
+				api = fake.NewClientset(other, isolating)
+			case "down":
+				api.PrependReactor("*", "*", func(k8stesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("down") })
 			}
-		}
-		if err := c.copies.await(cancelled, "copy"); (err == nil) != starts {
-			t.Errorf("after %q: got %v, want the pod to start: %t", events, err, starts)
-		}
-	}
+			c, _, _ := testController(t)
+			c.copies.api = api.NetworkingV1()
 
-	synctest.Test(t, func(t *testing.T) {
-		c, _, _ := testController(t)
-		began := time.Now()
-		if err := c.Attach(t.Context(), Attachment{Namespace: "copy", InAPI: true}); err != nil || time.Since(began) < maxWatchLag {
-			t.Errorf("got %v after %v, want the pod to start after %v", err, time.Since(began), maxWatchLag)
-		}
-	})
+			events := map[string]func(){
+				"ordinary": func() { c.setNamespace(ordinary, true) },
+				"delete":   func() { c.setNamespace(ordinary, false) },
+				"copy":     func() { c.setNamespace(copied, true) },
+				"other":    func() { c.setPolicy(other, true) },
+				"policy":   func() { c.setPolicy(isolating, true) },
+				"allow":    func() { c.setPolicy(isolating, false) },
+				"late":     func() { time.AfterFunc(time.Minute, func() { c.setPolicy(isolating, true) }) },
+			}
+			for event := range strings.FieldsSeq(row.seen) {
+				events[event]()
+			}
 
-	restarted := newCopies()
-	restarted.setNamespace(namespace, true, true)
-	if err := restarted.await(cancelled, "copy"); err != nil {
-		t.Error("after a restart, the pod waits for a policy that was deleted")
+			ctx, cancel := context.WithTimeout(t.Context(), never)
+			defer cancel()
+			began := time.Now()
+			err := c.Attach(ctx, Attachment{Namespace: "n", InAPI: true})
+			waited := time.Since(began)
+			if waited.Truncate(lastCopyRetry) != row.wait || row.wait == 0 && waited > 0 || (err != nil) != (row.wait == never) {
+				t.Errorf("%+v: got %v after %v", row, err, waited)
+			}
+			if row.seen == "ordinary" && len(api.Actions()) > 0 {
+				t.Errorf("a pod of a known namespace sent %v, want no request", api.Actions())
+			}
+		})
 	}
 }
 

@@ -4,79 +4,88 @@ package policy
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	networkingclient "k8s.io/client-go/kubernetes/typed/networking/v1"
 
 	"github.com/proa-project/proa/internal/kube/copymark"
-	"github.com/proa-project/proa/internal/kube/restoring"
 	"github.com/proa-project/proa/internal/sys/pace"
 )
 
 const (
-	// maxWatchLag exceeds the longest pause between a watch's attempts to reconnect. The wait needs an end, because a node
-	// that lists again never sees a policy that has been deleted since.
-	maxWatchLag      = 90 * time.Second
-	copyPollInterval = 20 * time.Millisecond
+	firstCopyRetry = 20 * time.Millisecond
+	lastCopyRetry  = time.Second
+	// copyQueryTimeout keeps a request to a silent server from outlasting the watches' recovery.
+	copyQueryTimeout = 5 * time.Second
 )
 
 // copies keeps the pods of a namespace's copy waiting for the policy that isolates it. That is written before them, but the
 // watch of pods may be ahead of the others, as after a partition.
 type copies struct {
-	mu sync.Mutex
-	// isClear has the known namespaces, and whether their pods can start without that policy.
-	isClear   map[string]bool
-	hasPolicy map[string]bool
+	api networkingclient.NetworkPoliciesGetter
+
+	mu        sync.Mutex
+	ordinary  sets.Set[string]    // the known namespaces that are not copies
+	isolating map[string][]string // by namespace, the names of the known policies that isolate a copy
 }
 
-func newCopies() *copies { return &copies{isClear: map[string]bool{}, hasPolicy: map[string]bool{}} }
+func newCopies(api networkingclient.NetworkPoliciesGetter) *copies {
+	return &copies{api: api, ordinary: sets.New[string](), isolating: map[string][]string{}}
+}
 
-// setNamespace takes isListed for a namespace that is older than the list of policies. Its user may have deleted the policy.
-func (c *copies) setNamespace(o *v1.Namespace, exists, isListed bool) {
+// setNamespace decides again on each change, because after a new list an update may be another namespace of that name.
+func (c *copies) setNamespace(o *v1.Namespace, exists bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !exists {
-		delete(c.isClear, o.Name)
-	} else if _, isKnown := c.isClear[o.Name]; !isKnown {
-		c.isClear[o.Name] = o.Annotations[copymark.Key] == "" || c.hasPolicy[o.Name] || isListed && !restoring.IsUnfinished(o)
+	if exists && o.Annotations[copymark.Key] == "" {
+		c.ordinary.Insert(o.Name)
+	} else {
+		c.ordinary.Delete(o.Name)
 	}
 }
 
 // setPolicy must follow the change of the models.
 func (c *copies) setPolicy(o *networking.NetworkPolicy, exists bool) {
-	if o.Labels[copymark.Key] == "" {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !exists {
-		delete(c.hasPolicy, o.Namespace)
-		return
-	}
 
-	c.hasPolicy[o.Namespace] = true
-	if _, isKnown := c.isClear[o.Namespace]; isKnown {
-		c.isClear[o.Namespace] = true
+	names := slices.DeleteFunc(c.isolating[o.Namespace], func(name string) bool { return name == o.Name })
+	if _, isMarked := o.Labels[copymark.Key]; exists && isMarked {
+		names = append(names, o.Name)
+	}
+	c.isolating[o.Namespace] = names
+	if len(names) == 0 {
+		delete(c.isolating, o.Namespace)
 	}
 }
 
-// await also waits for a namespace that is not known yet, because it may be a copy.
+// await returns once a pod may start in a namespace. If the watches cannot tell, because the namespace is new or a copy's
+// user may have deleted the policy, it queries the API server. It never gives up in favour of the pod.
 func (c *copies) await(ctx context.Context, namespace string) error {
-	for began := time.Now(); !c.mayStart(namespace, time.Since(began) > maxWatchLag); {
-		if !pace.Sleep(ctx, copyPollInterval) {
-			return ctx.Err()
+	for delay := firstCopyRetry; !c.isKnownSafe(namespace); delay = min(2*delay, lastCopyRetry) {
+		query, cancel := context.WithTimeout(ctx, copyQueryTimeout)
+		stored, err := c.api.NetworkPolicies(namespace).List(query, metav1.ListOptions{LabelSelector: copymark.Key})
+		cancel()
+		if err == nil && len(stored.Items) == 0 {
+			return nil
+		}
+
+		if !pace.Sleep(ctx, delay) {
+			return errors.Join(ctx.Err(), err)
 		}
 	}
 	return nil
 }
 
-func (c *copies) mayStart(namespace string, isOverdue bool) bool {
+func (c *copies) isKnownSafe(namespace string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if isOverdue {
-		c.isClear[namespace] = true
-	}
-	return c.isClear[namespace]
+	return c.ordinary.Has(namespace) || len(c.isolating[namespace]) > 0
 }
