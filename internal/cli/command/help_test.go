@@ -179,16 +179,17 @@ func renderReference(root *cobra.Command) string {
 
 	firstWithSettings := map[string]*cobra.Command{} // by the rendered list
 	for _, c := range commands {
-		// A usage line or an example that only repeats the heading is left out.
+		// A usage line or an example that only repeats the heading or the subcommands is left out.
 		fmt.Fprintf(&b, "\n## %s\n", c.CommandPath())
-		if usage := useLine(c); strings.TrimSuffix(usage, " [flags]") != c.CommandPath() {
+		isGroup := len(visibleCommands(c)) > 0
+		if usage := strings.TrimSuffix(useLine(c), " [flags]"); usage != c.CommandPath() && !isGroup {
 			fmt.Fprintf(&b, "\n```\n%s\n```\n", usage)
 		}
 		fmt.Fprintf(&b, "\n%s\n", description(c))
 		if len(c.Aliases) > 0 {
 			fmt.Fprintf(&b, "\nAliases: `%s`\n", strings.Join(c.Aliases, "`, `"))
 		}
-		if example := regexp.MustCompile(`(?m)^  `).ReplaceAllString(c.Example, ""); example != c.CommandPath() {
+		if example := regexp.MustCompile(`(?m)^  `).ReplaceAllString(c.Example, ""); example != c.CommandPath() && !isGroup {
 			fmt.Fprintf(&b, "\n```sh\n%s\n```\n", example)
 		}
 
@@ -196,6 +197,9 @@ func renderReference(root *cobra.Command) string {
 		writeCommandFlags(&b, flags, shared)
 		if first := firstWithSettings[settings]; first != nil {
 			fmt.Fprintf(&b, "\nIt takes the same settings as [`%s`](#proa-%s).\n", first.CommandPath(), first.Name())
+		} else if c.CommandPath() == "proa up" {
+			b.WriteString("\nEvery [setting](settings.md) except `registries` is a flag too.\n")
+			firstWithSettings[settings] = c
 		} else if settings != "" {
 			fmt.Fprintf(&b, "\nThese [settings](settings.md) are flags too:\n\n%s", settings)
 			firstWithSettings[settings] = c
@@ -242,7 +246,7 @@ func splitFlags(flags *pflag.FlagSet) (own []flagRow, settings string) {
 
 // sharedFlags returns the rows that many commands have, at most one for each name.
 func sharedFlags(commands []*cobra.Command) (shared []flagRow) {
-	const many = 5
+	const many = 3
 	uses := map[flagRow]int{}
 	for _, c := range commands {
 		flags, _ := splitFlags(c.LocalFlags())
