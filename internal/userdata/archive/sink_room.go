@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/sys/beneath"
 	"github.com/proa-project/proa/internal/userdata/entry"
 	"github.com/proa-project/proa/internal/userdata/scanner"
 )
@@ -24,12 +23,11 @@ func ChooseDeferAfter(ctx context.Context, volumes []*scanner.Volume) (time.Dura
 	// Element i is the space for the files that were changed less than 2^i seconds ago, and are in no earlier element.
 	var byAge [32]int64
 	for _, v := range volumes {
-		_ = beneath.Walk(ctx, v.Dir, func(file *beneath.Handle) error { // it is an estimate, and a scan reports errors
-			if f := entry.MetadataOf(file); f.HasContent() && !v.Spool.MayClone(f.Size) {
+		v.Estimate(ctx, func(f entry.Metadata) {
+			if f.HasContent() && !v.Spool.MayClone(f.Size) {
 				seconds := max(0, time.Since(time.Unix(0, f.Ctime))/time.Second)
 				byAge[min(bits.Len64(uint64(seconds)), len(byAge)-1)] += min(f.Size, f.Usage) / max(1, f.Links)
 			}
-			return nil
 		})
 	}
 
