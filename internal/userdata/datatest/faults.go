@@ -134,12 +134,12 @@ var randomPart = regexp.MustCompile(`[A-Z2-7]{8,}|[0-9a-f-]{36,}|\d{4}-\d\d-\d\d
 func (t *Trial) next(p *Process, name string) Fault {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	name = p.name + ": " + randomPart.ReplaceAllString(name, "ID")
-	t.counts[name]++
-	name = fmt.Sprint(name, " #", t.counts[name])
 	if t.isOver {
 		return Fault{}
 	}
+	name = p.name + ": " + randomPart.ReplaceAllString(name, "ID")
+	t.counts[name]++
+	name = fmt.Sprint(name, " #", t.counts[name])
 	if t.steps = append(t.steps, name); name != t.step {
 		return Fault{}
 	}
@@ -181,7 +181,11 @@ func (t *Trial) Start(ctx context.Context, name string) *Process {
 }
 
 // Healthy returns a process without faults.
-func Healthy(ctx context.Context) *Process { return NoFault().Start(ctx, "") }
+func Healthy(ctx context.Context) *Process {
+	trial := NoFault()
+	trial.End()
+	return trial.Start(ctx, "")
+}
 
 // IsKilled reports whether a fault has ended the process.
 func (p *Process) IsKilled() bool { return p.killed.Load() }

@@ -17,12 +17,15 @@ import (
 	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	kuberuntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
 	"github.com/proa-project/proa/internal/userdata/datatest"
@@ -108,11 +111,16 @@ func get[T any](a *api, key string) *T {
 	if o == nil {
 		return nil
 	}
+	return any(a.typedOf(o).DeepCopyObject()).(*T)
+}
+
+// typedOf needs the mutex. The result must not be changed.
+func (a *api) typedOf(o object) kuberuntime.Object {
 	if a.typed[o] == nil {
-		a.typed[o] = any(new(T)).(kuberuntime.Object)
-		_ = kuberuntime.DefaultUnstructuredConverter.FromUnstructured(o.Object, a.typed[o]) // it was one
+		a.typed[o], _ = scheme.Scheme.New(o.GroupVersionKind())                             // the kinds are built in
+		_ = kuberuntime.DefaultUnstructuredConverter.FromUnstructured(o.Object, a.typed[o]) // it is valid
 	}
-	return any(a.typed[o].DeepCopyObject()).(*T)
+	return a.typed[o]
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
@@ -122,6 +130,7 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // config returns the credentials of a process, each of whose requests is a step. The process may be nil.
 func (a *api) config(p *datatest.Process) *rest.Config {
 	config := &rest.Config{Host: "http://api", QPS: -1, ContentConfig: rest.ContentConfig{ContentType: "application/json"}}
+	config.AcceptContentTypes = kuberuntime.ContentTypeProtobuf + "," + kuberuntime.ContentTypeJSON
 	config.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
 		if p == nil {
 			return a.respond(r), nil
@@ -154,6 +163,15 @@ func (a *api) respond(r *http.Request) *http.Response {
 		result = a.handle(r, path[2], path[1], path[3])
 	}
 
+	// Protobuf decodes several times faster than JSON, but the dynamic client does not accept it.
+	typed := a.typedResult(result)
+	if typed != nil && strings.Contains(r.Header.Get("Accept"), kuberuntime.ContentTypeProtobuf) {
+		body, _ := kuberuntime.Encode(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), typed) // all built-in kinds have an encoding
+		response.Header.Set("Content-Type", kuberuntime.ContentTypeProtobuf)
+		response.Body = io.NopCloser(bytes.NewReader(body))
+		return response
+	}
+
 	var body []byte
 	switch result := result.(type) {
 	case object:
@@ -167,6 +185,17 @@ func (a *api) respond(r *http.Request) *http.Response {
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	return response
+}
+
+// typedResult returns nil unless the result is an object or a list.
+func (a *api) typedResult(result any) kuberuntime.Object {
+	switch result := result.(type) {
+	case object:
+		return a.typedOf(result)
+	case metav1.ListInterface:
+		return result.(kuberuntime.Object)
+	}
+	return nil
 }
 
 func discover(path string) any {
@@ -236,12 +265,18 @@ func (a *api) all(resource, name string) (found []object) {
 }
 
 func (a *api) list(resource, name string) any {
-	metadata := metav1.ListMeta{ResourceVersion: fmt.Sprint(len(a.events))}
-	var items []json.RawMessage
+	var items []kuberuntime.Object
 	for _, o := range a.all(resource, name) {
-		items = append(items, a.textOf(o))
+		items = append(items, a.typedOf(o))
 	}
-	return map[string]any{"apiVersion": "v1", "kind": kinds[resource].Kind + "List", "metadata": metadata, "items": items}
+
+	kind := kinds[resource]
+	kind.Kind += "List"
+	list, _ := scheme.Scheme.New(kind) // the kinds are built in
+	_ = meta.SetList(list, items)      // they are of that kind
+	list.GetObjectKind().SetGroupVersionKind(kind)
+	list.(metav1.ListInterface).SetResourceVersion(fmt.Sprint(len(a.events)))
+	return list
 }
 
 func (a *api) watch(r *http.Request, resource string) io.ReadCloser {

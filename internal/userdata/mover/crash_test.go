@@ -34,7 +34,7 @@ import (
 func TestMain(m *testing.M) {
 	klog.SetSlogLogger(slog.New(slog.DiscardHandler)) // informers log each fault
 	utilruntime.ErrorHandlers = nil                   //nolint:reassign // one of them sleeps until a time of the real clock
-	m.Run()
+	datatest.Main(m)
 }
 
 func faultsOf(nodes ...string) *datatest.Faults {

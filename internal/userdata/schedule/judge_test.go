@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/proa-project/proa/internal/userdata/datatest"
 	"github.com/proa-project/proa/internal/userdata/datatest/judge"
 )
+
+func TestMain(m *testing.M) { datatest.Main(m) }
 
 // test/suites/backups runs more seeds, with the real restic.
 func TestABackupThatIsCalledGoodCanBeRestored(t *testing.T) {

@@ -30,6 +30,7 @@ import (
 	"github.com/proa-project/proa/internal/userdata/archive"
 	"github.com/proa-project/proa/internal/userdata/archiver"
 	"github.com/proa-project/proa/internal/userdata/collector"
+	"github.com/proa-project/proa/internal/userdata/datatest"
 	"github.com/proa-project/proa/internal/userdata/repository"
 	"github.com/proa-project/proa/internal/userdata/repository/restic"
 	"github.com/proa-project/proa/internal/userdata/restorer/staging"
@@ -56,7 +57,8 @@ func newDepot(s *site) *depot {
 	s.schedule.Settings.To = settings.Bucket{Dir: d.dir}
 	s.schedule.Settings.Keep.Last = 2
 	s.schedule.Settings.Recipients = []string{keys[0].(*age.X25519Identity).Recipient().String()}
-	s.schedule.Open = func() (*Store, error) { return OpenDirectory(d.dir, diskspace.Reserve{}), nil }
+	unsynced := datatest.Healthy(s.Context()).FS()
+	s.schedule.Open = func() (*Store, error) { return Directory{Path: d.dir, FS: unsynced}.Open(), nil }
 	s.schedule.Write = d.write
 	d.change("constant", 1<<20)
 	return d
