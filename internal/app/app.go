@@ -189,8 +189,7 @@ func (s *system) open(ctx context.Context) error {
 
 // start starts the components that s.role selects, and returns when they are ready.
 func (s *system) start(ctx context.Context, components *errgroup.Group) error {
-	restoreGC := memory.RelaxGC()
-	defer restoreGC()
+	components.Go(func() error { memory.RelaxGC(ctx); return nil })
 	switch s.role {
 	case RoleAPIOnly:
 		return s.startAPIOnly(ctx, components)
