@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/server/standby"
 	"github.com/proa-project/proa/internal/cluster/state/nodenames"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/plan"
 	"github.com/proa-project/proa/internal/network/dns"
 	"github.com/proa-project/proa/internal/network/floating"
 	"github.com/proa-project/proa/internal/sys/logfile"
@@ -27,6 +28,9 @@ func (s *system) inheritDNS(ctx context.Context) {
 
 // guardDNS provides for a standby until ctx is cancelled.
 func (s *system) guardDNS(ctx context.Context) {
+	if p := s.config.Plan; p.Lifetime == plan.Ephemeral && p.Caller != 0 { // the cluster is deleted when this server returns
+		s.dnsSockets().Retire()
+	}
 	s.dnsSockets().Guard(ctx, func() (string, error) { return binaries.Pause(s.layout) })
 }
 

@@ -159,7 +159,9 @@ func (p *podStop) run() {
 	}
 	p.s.withdraw(p.hurried)
 	k.Backups.Stop(p.hurried)
-	if err := k.Agent.StopPods(ctx, options); err != nil && ctx.Err() == nil {
+	if err := k.Agent.StopPods(ctx, options); err == nil {
+		p.s.dnsSockets().Retire()
+	} else if ctx.Err() == nil {
 		p.s.log.Warn("Failed to stop the pods gracefully", "err", err)
 	}
 	if w := p.s.node.withdrawal.get(); w != nil {

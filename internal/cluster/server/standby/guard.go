@@ -33,7 +33,11 @@ func (s *Sockets) Guard(ctx context.Context, pause func() (string, error)) {
 	var lock *os.File
 	defer func() {
 		_ = lock.Close() // first, because the standby needs it
-		current.wake()
+		if s.retired.Load() {
+			current.kill()
+		} else {
+			current.wake()
+		}
 	}()
 
 	warning := rate.Sometimes{Interval: time.Hour}
@@ -66,6 +70,9 @@ func (s *Sockets) Guard(ctx context.Context, pause func() (string, error)) {
 		}
 	}
 }
+
+// Retire declares that no pod will need DNS after Guard has returned, which then starts no standby.
+func (s *Sockets) Retire() { s.retired.Store(true) }
 
 // waiter is a process that starts the standby when its pipe is closed. Its methods do nothing if it is nil.
 type waiter struct {

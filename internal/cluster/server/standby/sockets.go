@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -27,6 +28,7 @@ type Sockets struct {
 	layout  layout.Layout
 	log     *slog.Logger
 	changed chan struct{} // capacity 1
+	retired atomic.Bool
 
 	mu       sync.Mutex
 	pairs    map[netip.AddrPort]pair

@@ -92,6 +92,12 @@ func runServer(data, pause, kind string) {
 			go respond(udp, "server", os.Getpid())
 			s.Guard(context.Background(), func() (string, error) { return pause, nil })
 		}()
+	case "retires":
+		stop, _ := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+		go func() {
+			s.Retire()
+			s.Guard(marking{stop, pause + spawnedSuffix}, func() (string, error) { return pause, nil })
+		}()
 	case "killed before it dismisses":
 		defer must(s.spawn(func() (string, error) { return pause, nil })).wake()
 	}
@@ -220,6 +226,14 @@ func TestAStandbyServesWheneverNoServerDoes(t *testing.T) {
 		kill()
 		n.wantResponse("standby", standby)
 	}
+}
+
+func TestNoStandbyFollowsARetiredServer(t *testing.T) {
+	n := newNode(t)
+	server, _ := n.start("retires")
+	n.waiter(0)
+	must(0, syscall.Kill(server, syscall.SIGUSR1))
+	n.until("the waiter has exited", func() bool { return len(must(n.cgroups.PIDs(cgroupOf(n.layout)))) == 0 })
 }
 
 func TestAKilledWaiterIsReplaced(t *testing.T) {
