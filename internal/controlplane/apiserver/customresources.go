@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	apiextensionsv1 "k8s.io/apiextensions-api/pkg/apis/apiextensions/v1"
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
@@ -106,8 +105,6 @@ func (s *Server) watchCustomGroups(changed func()) error {
 	s.generic.DiscoveryGroupManager.AddGroup(newAPIGroup(own.Group, []string{own.Version}))
 	informer := s.crds.Informers.Apiextensions().V1().CustomResourceDefinitions()
 	update := func() {
-		now := time.Now()
-		s.definitionChangeAt.Store(&now)
 		if all, err := informer.Lister().List(labels.Everything()); err == nil { // an in-memory lister never fails
 			s.groups.set(fromCustomResources, customGroups(all))
 			changed()

@@ -2,8 +2,8 @@ package apiserver
 
 import (
 	"context"
-	"sync/atomic"
-	"time"
+	"fmt"
+	"sync"
 
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/client-go/discovery"
@@ -12,9 +12,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// policyClient is the API client of the admission plugins. It returns a cached OpenAPI index while CRDs are changing
-// and no MutatingAdmissionPolicy exists. The mutating policy plugin fetches the index every five seconds, and each
-// uncached fetch rebuilds all changed documents. That can take 20% of the CPU time while many CRDs are being created.
+// policyClient is the API client of the admission plugins. The mutating policy plugin fetches the OpenAPI index every five
+// seconds, and the index's hashes take every CRD's document to compute. While no MutatingAdmissionPolicy exists, the plugin
+// therefore gets an index that is fetched on its first use.
 type policyClient struct {
 	kubernetes.Interface
 	s *Server
@@ -30,28 +30,66 @@ type policyDiscovery struct {
 }
 
 func (d policyDiscovery) OpenAPIV3() openapi.Client {
-	complete := completeOpenAPI{d.DiscoveryInterfaces.OpenAPIV3(), d.s}
-	return &settledOpenAPI{Client: complete, unsettled: d.s.schemasUnsettled}
+	return policyOpenAPI{d.DiscoveryInterfaces.OpenAPIV3(), d.s}
 }
 
-// completeOpenAPI makes the first index include the existing CRDs, if a mutating policy may need their schemas.
-type completeOpenAPI struct {
+type policyOpenAPI struct {
 	openapi.Client
 	s *Server
 }
 
-func (c completeOpenAPI) Paths() (map[string]openapi.GroupVersion, error) {
+func (c policyOpenAPI) Paths() (map[string]openapi.GroupVersion, error) {
 	s := c.s
-	if isClosed(s.schemasListed) {
+	policies := s.informers.Admissionregistration().V1().MutatingAdmissionPolicies().Informer()
+	hasPolicies := func() bool { return len(policies.GetStore().ListKeys()) > 0 }
+
+	// The first index includes the existing CRDs, if a mutating policy may need their schemas.
+	if !isClosed(s.schemasListed) {
+		defer close(s.schemasListed) // the plugin calls Paths from one goroutine
+		if cache.WaitFor(s.lifetime, "", policies.HasSyncedChecker()) && hasPolicies() {
+			cache.WaitFor(s.lifetime, "", s.definitionHandlers...)
+		}
+	}
+
+	if hasPolicies() {
 		return c.Client.Paths()
 	}
-	defer close(s.schemasListed) // the plugin calls Paths from one goroutine
+	names, err := s.openapi.Names()
+	return lazyIndex(names, c.Client), err
+}
 
-	policies := s.informers.Admissionregistration().V1().MutatingAdmissionPolicies().Informer()
-	if cache.WaitFor(s.lifetime, "", policies.HasSyncedChecker()) && len(policies.GetStore().ListKeys()) > 0 {
-		cache.WaitFor(s.lifetime, "", s.definitionHandlers...)
+// lazyIndex returns an index of the named documents, which asks the client only when one of them is used.
+func lazyIndex(names []string, client openapi.Client) map[string]openapi.GroupVersion {
+	fetch := sync.OnceValues(client.Paths)
+	index := make(map[string]openapi.GroupVersion, len(names))
+	for _, name := range names {
+		index[name] = lazyDocument{name, fetch}
 	}
-	return c.Client.Paths()
+	return index
+}
+
+type lazyDocument struct {
+	name  string
+	index func() (map[string]openapi.GroupVersion, error)
+}
+
+func (d lazyDocument) Schema(contentType string) ([]byte, error) {
+	index, err := d.index()
+	if err != nil {
+		return nil, err
+	}
+	if index[d.name] == nil {
+		return nil, fmt.Errorf("%s has no OpenAPI document", d.name)
+	}
+	return index[d.name].Schema(contentType)
+}
+
+// ServerRelativeURL returns "" if Schema fails.
+func (d lazyDocument) ServerRelativeURL() string {
+	if index, _ := d.index(); index[d.name] != nil {
+		return index[d.name].ServerRelativeURL()
+	}
+	return ""
 }
 
 // withSchemas delays the mutating policy plugin until it has an OpenAPI index, without which it rejects requests.
@@ -67,31 +105,4 @@ func (w withSchemas) Admit(ctx context.Context, a admission.Attributes, o admiss
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-type settledOpenAPI struct {
-	openapi.Client
-	unsettled func() bool
-	last      atomic.Pointer[map[string]openapi.GroupVersion]
-}
-
-func (s *settledOpenAPI) Paths() (map[string]openapi.GroupVersion, error) {
-	if last := s.last.Load(); last != nil && s.unsettled() {
-		return *last, nil
-	}
-	paths, err := s.Client.Paths()
-	if err == nil {
-		s.last.Store(&paths)
-	}
-	return paths, err
-}
-
-// settlingTime is how long after a CRD change the admission plugins may still get a cached OpenAPI index.
-const settlingTime = 5 * time.Second
-
-// schemasUnsettled reports whether a CRD changed within settlingTime and no MutatingAdmissionPolicy exists.
-func (s *Server) schemasUnsettled() bool {
-	changed := s.definitionChangeAt.Load()
-	policies := s.informers.Admissionregistration().V1().MutatingAdmissionPolicies().Informer()
-	return changed != nil && time.Since(*changed) < settlingTime && len(policies.GetStore().ListKeys()) == 0
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	extensionserver "k8s.io/apiextensions-apiserver/pkg/apiserver"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
@@ -77,10 +76,9 @@ type Server struct {
 	groups             *groupList                               // groups that are added and removed at run time
 	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
 	aggregator         *aggregation.Aggregator
-	definitionsChanged chan struct{}             // signals a CRD change; capacity 1
-	definitionChangeAt atomic.Pointer[time.Time] // time of the last CRD change; nil if there was none
-	definitionHandlers []cache.DoneChecker       // of the handlers that publish CRDs; read-only once New has returned
-	schemasListed      chan struct{}             // closed when mutating policies have the OpenAPI index
+	definitionsChanged chan struct{}       // signals a CRD change; capacity 1
+	definitionHandlers []cache.DoneChecker // of the handlers that publish CRDs; read-only once New has returned
+	schemasListed      chan struct{}       // closed when mutating policies have the OpenAPI index
 	ready              chan struct{}
 	bootstrapped       chan struct{} // closed once the default roles exist
 	pathsKnown         chan struct{} // closed when all API paths are registered

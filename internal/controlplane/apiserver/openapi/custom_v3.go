@@ -26,12 +26,13 @@ type lazySpecs map[string]func() (*spec3.OpenAPI, error)
 // replaces the apiextensions controller, which builds every document twice during startup.
 type customV3 struct {
 	service *handler3.OpenAPIService
+	names   *sync.Map            // the keys of specs, for other goroutines
 	specs   map[string]lazySpecs // keyed by "apis/<group>/<version>"
 }
 
 // CRDHandler returns a CRD event handler that keeps the OpenAPI v3 documents of custom resources up to date.
 func (h *Handler) CRDHandler() cache.ResourceEventHandler {
-	return &customV3{service: h.V3, specs: map[string]lazySpecs{}}
+	return &customV3{service: h.V3, names: &h.customNames, specs: map[string]lazySpecs{}}
 }
 
 // OnAdd implements cache.ResourceEventHandler.
@@ -86,6 +87,7 @@ func (c *customV3) publish(gv string) {
 	specs := maps.Clone(c.specs[gv])
 	if len(specs) == 0 {
 		delete(c.specs, gv)
+		c.names.Delete(gv)
 		c.service.DeleteGroupVersion(gv)
 		return
 	}
@@ -94,6 +96,7 @@ func (c *customV3) publish(gv string) {
 		// hash.
 		return specs.merge(), rand.Text(), nil
 	})))
+	c.names.Store(gv, nil)
 }
 
 // merge combines the CRDs' OpenAPI documents into one. It skips a CRD whose document cannot be built, because an error

@@ -1,11 +1,18 @@
 package openapi
 
 import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
 	apiextensionsv1 "k8s.io/apiextensions-api/pkg/apis/apiextensions/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/kube-openapi/pkg/handler3"
 )
 
 func newCRD(plural, kind, version, field string, generation int64) *crd {
@@ -26,6 +33,15 @@ func TestV3FollowsDefinitions(t *testing.T) {
 		body, err := h.fetch(v3Path+path, "application/json")
 		if err != nil || !strings.Contains(string(body), present) || strings.Contains(string(body), absent) {
 			t.Errorf("%q: want %q and no %q; %v", path, present, absent, err)
+		}
+
+		var index handler3.OpenAPIV3Discovery
+		response := httptest.NewRecorder()
+		h.serveIndex(response, httptest.NewRequest(http.MethodGet, v3Path, nil))
+		names, err := h.Names()
+		err = errors.Join(err, json.Unmarshal(response.Body.Bytes(), &index))
+		if slices.Sort(names); err != nil || !slices.Equal(names, slices.Sorted(maps.Keys(index.Paths))) {
+			t.Errorf("the names are %q, want those of the index; %v", names, err)
 		}
 	}
 	const v1 = "/apis/sea.example/v1"

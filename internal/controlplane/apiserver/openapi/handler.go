@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,7 +40,9 @@ type Handler struct {
 
 	custom *mux.PathRecorderMux // serves only the documents of custom resources
 	index  func() (map[string]document, error)
-	edited sync.Map // from file name to a function that returns its content
+	// customNames has the name of each v3 document of custom resources.
+	customNames sync.Map
+	edited      sync.Map // from file name to a function that returns its content
 }
 
 // AggregatedSpecs serves the v3 documents of aggregated group versions.
@@ -206,6 +209,19 @@ func (h *Handler) fetch(path, accept string) ([]byte, error) {
 		return nil, fmt.Errorf("custom resources' OpenAPI: status %d", w.Code)
 	}
 	return w.Body.Bytes(), nil
+}
+
+// Names returns the names in the v3 index. Unlike the index, which has their hashes, it builds no document.
+func (h *Handler) Names() ([]string, error) {
+	known, err := h.index()
+	names := slices.Collect(maps.Keys(known))
+	for name := range h.customNames.Range {
+		names = append(names, name.(string))
+	}
+	if h.Aggregated != nil {
+		names = append(names, h.Aggregated.Remote()...)
+	}
+	return names, err
 }
 
 // serveIndex serves the list of v3 documents, each with the hash of its content.
