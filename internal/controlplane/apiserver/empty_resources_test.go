@@ -48,7 +48,7 @@ func TestOnlyResourcesWithoutObjectsAreLeftOut(t *testing.T) {
 	}
 
 	objects := metadata.NewForConfigOrDie(s.LoopbackConfig())
-	for _, namespace := range []string{"por", "port", "ports"} {
+	for _, namespace := range []string{"por", "port", "ports", metav1.NamespaceAll} {
 		rest, err := s.WithoutEmpty(t.Context(), namespace, slices.Repeat(all, 5)) // more than one transaction holds
 		if err != nil || !slices.Contains(rest, unknown) {
 			t.Fatalf("%s: %v, %v", namespace, rest, err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	apiextensionsv1 "k8s.io/apiextensions-api/pkg/apis/apiextensions/v1"
 	metainternalversion "k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -53,6 +54,10 @@ func (s *Server) buildInformers() {
 // informer returns the shared informer of a resource, or nil if the resource is not supported. The informer reads
 // storage directly, except for versions that require conversion by the handlers.
 func (s *Server) informer(gvr schema.GroupVersionResource) cache.SharedIndexInformer {
+	if gvr == apiextensionsv1.SchemeGroupVersion.WithResource("customresourcedefinitions") {
+		return s.crds.Informers.Apiextensions().V1().CustomResourceDefinitions().Informer()
+	}
+
 	_, converted := hubs[gvr]
 	for _, r := range s.config.Resources {
 		if !converted && r.GroupVersion.WithResource(r.Name) == gvr {

@@ -34,8 +34,8 @@ type Deps struct {
 	Informers informer.Factory
 	Clock     clock.WithTicker
 	CA        accounts.CASource // the CA that pods use to verify the API server
-	// Storage saves the namespace controller a list of each empty resource. It may be nil.
-	Storage objects.NamespaceStorage
+	// Storage saves the namespace controller a list, and the garbage collector a watch, of each empty resource. It may be nil.
+	Storage objects.GarbageStorage
 	// DefaultTemplate sets the API server's defaults, so that revisions which were stored without them are recognized.
 	DefaultTemplate workloads.TemplateDefaulter
 	// Signer signs certificates. If it is nil, certificate requests are neither approved nor signed.
@@ -234,7 +234,7 @@ var constructors = []struct {
 	{"generic-garbage-collector", func(d deps) (*reconcile.Loop, error) {
 		return objects.NewGarbageCollector(objects.GarbageConfig{
 			Discovery: d.Client.Discovery(), Metadata: d.Metadata, Recorder: d.Recorder(objects.GarbageComponent),
-			Shared: cachedInformers(d.Informers),
+			Shared: cachedInformers(d.Informers, definitions), Storage: d.Storage,
 		})
 	}},
 }
@@ -298,11 +298,16 @@ var cached = []schema.GroupVersionResource{
 	{Group: "scheduling.k8s.io", Version: "v1", Resource: "priorityclasses"},
 }
 
+// definitions are large, and a second watch would decode each again. Only the API server's factory has their informer.
+var definitions = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+
 // cachedInformers returns a function that looks up the shared informer of a resource. The function returns nil unless
-// the resource is listed in the package variable "cached".
-func cachedInformers(factory informer.Factory) func(schema.GroupVersionResource) cache.SharedIndexInformer {
+// the resource is listed in the package variable "cached", or in more.
+func cachedInformers(
+	factory informer.Factory, more ...schema.GroupVersionResource,
+) func(schema.GroupVersionResource) cache.SharedIndexInformer {
 	found := map[schema.GroupVersionResource]cache.SharedIndexInformer{}
-	for _, r := range cached {
+	for _, r := range append(more, cached...) {
 		found[r] = factory.Informer(r)
 	}
 	return func(r schema.GroupVersionResource) cache.SharedIndexInformer { return found[r] }

@@ -37,6 +37,7 @@ type Backend struct {
 	client    *clientv3.Client
 	compactor stoppableCompactor
 	leases    etcd3.LeaseManagerConfig
+	progress  progressLimiter // of cachedStream
 
 	// Transformer returns the encryption-at-rest transformer of a resource. If nil, values are stored in plaintext.
 	Transformer func(schema.GroupResource) value.Transformer
@@ -168,7 +169,11 @@ func (b *Backend) store(
 		transformer = identity.NewEncryptCheckTransformer()
 	}
 	versioner := storage.APIObjectVersioner{}
-	s, err := etcd3.New(withWatchStream(b.client, watchStream), b.compactor, nestingCodec{c.Codec}, newFunc, newList, parseKey,
+	var progress *progressLimiter
+	if watchStream == cachedStream {
+		progress = &b.progress
+	}
+	s, err := etcd3.New(withWatchStream(b.client, watchStream, progress), b.compactor, nestingCodec{c.Codec}, newFunc, newList, parseKey,
 		c.Prefix, prefix, c.GroupResource,
 		watchedTransformer{transformer, b.noteUnreadable}, c.LeaseManagerConfig, etcd3.NewDefaultDecoder(c.Codec, versioner), versioner)
 	if err != nil {

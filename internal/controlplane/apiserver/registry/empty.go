@@ -30,3 +30,19 @@ func (b *Backend) Empty(ctx context.Context, directories []string) (empty []bool
 	}
 	return empty, nil
 }
+
+// WhileEmpty returns when a directory below APIPrefix may have keys, which includes any failure, or when ctx is canceled.
+// If it has none at first, WhileEmpty calls confirmed.
+func (b *Backend) WhileEmpty(ctx context.Context, directory string, confirmed func()) {
+	prefix := etcdrecord.APIPrefix + directory + "/"
+	keys, err := b.client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	if err != nil || keys.Count > 0 {
+		return
+	}
+	confirmed()
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream := streamWatcher{Watcher: b.client.Watcher, name: emptyStream}
+	<-stream.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(keys.Header.Revision+1))
+}

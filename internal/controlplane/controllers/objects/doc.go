@@ -11,6 +11,8 @@
 //	foreground             foregroundDeletion     dependents that block the deletion are deleted first
 //	orphan                 orphan                 the dependents lose their owner reference and stay
 //
+// A resource without a shared informer is watched only once it has objects; see [GarbageStorage].
+//
 // The collector keeps an ownership graph of all objects that can be listed, watched and deleted. The graph is fed by
 // shared informers where they exist, and otherwise by uncached metadata watches. New resources, such as custom
 // resources, are found through discovery. The graph only selects the objects to check: the collector confirms with the

@@ -43,6 +43,8 @@ const (
 	// unwatchedOwner is the requeue delay for an object whose owner exists but cannot be watched.
 	unwatchedOwner = 30 * time.Second
 	rediscover     = 5 * time.Minute
+	// awaitList is the requeue delay for an object that needs the initial list of a resource.
+	awaitList = 20 * time.Millisecond
 	// syncTimeout limits the wait for resources that can't be listed, for example because of a broken webhook.
 	syncTimeout = 30 * time.Second
 )
@@ -67,6 +69,8 @@ type GarbageConfig struct {
 	Recorder  record.EventRecorder
 	// Shared returns the shared informer of a resource, or nil if there is none.
 	Shared func(schema.GroupVersionResource) cache.SharedIndexInformer
+	// Storage may be nil, and then empty resources are watched too.
+	Storage GarbageStorage
 }
 
 type garbageCollector struct {
@@ -119,10 +123,11 @@ func (c *garbageCollector) run(ctx context.Context) {
 
 func (c *garbageCollector) reconcile(ctx context.Context, key string) error {
 	if key == discoverKey {
-		return c.discover()
+		err := c.discover()
+		return errors.Join(err, c.wakeUsed(ctx)) // an aggregated API may have taken over a dormant resource
 	}
 	if !c.isComplete() {
-		c.loop.AddAfter(key, 20*time.Millisecond) // retry once the ownership graph has finished its initial sync
+		c.loop.AddAfter(key, awaitList) // retry once the ownership graph has finished its initial sync
 		return nil
 	}
 	return c.collect(ctx, types.UID(key))
@@ -199,6 +204,19 @@ func (c *garbageCollector) enqueue(uids []types.UID) {
 // collect runs one garbage collection step for an object.
 func (c *garbageCollector) collect(ctx context.Context, uid types.UID) error {
 	v, known := c.graph.view(uid)
+
+	// An owner keeps its finalizer until the graph has the first objects of each kind, which may be its dependents.
+	if v.object.phase == orphaning || v.object.phase == emptying {
+		if err := c.wakeUsed(ctx); err != nil {
+			return err
+		}
+		if c.isWaking() {
+			c.loop.AddAfter(string(uid), awaitList)
+			return nil
+		}
+		v, known = c.graph.view(uid)
+	}
+
 	if !known {
 		return nil
 	}
@@ -307,6 +325,12 @@ func (c *garbageCollector) stateOf(ctx context.Context, dependent identity, ref 
 	if err := c.checkVersion(means.kind); err != nil {
 		return 0, err
 	}
+
+	// No watch reports the deletion of an owner that is gone again before its resource is first listed.
+	recheck := unwatchedOwner
+	if c.awaitsFirstList(means.kind.GroupKind()) {
+		recheck = time.Second
+	}
 	live, err := c.get(ctx, means)
 	switch {
 	case apierrors.IsNotFound(err) || err == nil && live.UID != ref.UID:
@@ -315,7 +339,7 @@ func (c *garbageCollector) stateOf(ctx context.Context, dependent identity, ref 
 	case err != nil:
 		return 0, err
 	}
-	c.loop.AddAfter(string(dependent.uid), unwatchedOwner)
+	c.loop.AddAfter(string(dependent.uid), recheck)
 	if phaseOf(live) == emptying {
 		return waiting, nil
 	}

@@ -87,7 +87,7 @@ func (c *garbageCollector) start(k kind) error {
 		return nil
 	}
 	c.running.Add(1)
-	c.monitors[k.kind] = watchMetadata(c.all, c.Metadata, k, c, c.running.Done)
+	c.monitors[k.kind] = watchMetadata(c.all, c.Metadata, c.Storage, k, c, c.running.Done)
 	return nil
 }
 

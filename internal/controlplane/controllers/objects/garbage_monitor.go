@@ -24,6 +24,8 @@ type kindMonitor struct {
 	kind   kind
 	synced func() bool
 	stop   func()
+	// dormancy is nil for a shared informer.
+	dormancy *dormancy
 }
 
 // feed receives the watch events that update the ownership graph.
@@ -33,9 +35,9 @@ type feed interface {
 	replaced(kind kind, uids map[types.UID]bool) // called after a list with the UIDs of all listed objects
 }
 
-// watchMetadata watches a kind without storing its objects. The watch runs until the monitor is stopped or ctx is
-// canceled, and calls done when it exits.
-func watchMetadata(ctx context.Context, client metadata.Interface, k kind, f feed, done func()) *kindMonitor {
+// watchMetadata watches a kind without storing its objects, once it has some. The watch runs until the monitor is stopped
+// or ctx is canceled, and calls done when it exits.
+func watchMetadata(ctx context.Context, client metadata.Interface, storage GarbageStorage, k kind, f feed, done func()) *kindMonitor {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &sink{kind: k, feed: f}
 	objects := client.Resource(k.resource)
@@ -46,11 +48,18 @@ func watchMetadata(ctx context.Context, client metadata.Interface, k kind, f fee
 		},
 	}, client)
 	reflector := cache.NewReflectorWithOptions(source, &metav1.PartialObjectMetadata{}, s, cache.ReflectorOptions{Name: "garbage/" + k.resource.Resource})
+
+	dormant, interrupt := context.WithCancel(ctx)
+	d := &dormancy{interrupt: interrupt, listed: s.synced.Load}
 	go func() {
 		defer done()
+		if storage != nil {
+			storage.WhileEmpty(dormant, k.resource, func() { d.wasEmpty.Store(true) })
+		}
+		d.end()
 		reflector.RunWithContext(ctx)
 	}()
-	return &kindMonitor{kind: k, synced: s.synced.Load, stop: cancel}
+	return &kindMonitor{kind: k, synced: func() bool { return d.wasEmpty.Load() || d.listed() }, stop: cancel, dormancy: d}
 }
 
 // watchShared returns a monitor that is backed by an existing shared informer.
