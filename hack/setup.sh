@@ -52,7 +52,8 @@ for what in "$@"; do
       want ip iproute2; want nft nftables; want iptables-nft-restore iptables; want crun; want wireguard-go
       want curl; want wget; want ps procps; want lsof; want losetup mount; want newuidmap uidmap; want pasta passt
       want nginx nginx-light; want docker-registry; want podman; want dbus-daemon; want systemd-analyze systemd
-      want chromium; want node nodejs; want mmdebstrap; want mke2fs e2fsprogs; want mkfs.xfs xfsprogs; want bindfs; want setfacl acl; want setfattr attr
+      if grep -qsi ubuntu /etc/os-release; then want chromium; else want chromium-headless-shell; fi
+      want node nodejs; want mmdebstrap; want mke2fs e2fsprogs; want mkfs.xfs xfsprogs; want bindfs; want setfacl acl; want setfattr attr
       want pg_ctlcluster postgresql; want sqlite3; want restic; want rsync; want age; want redis-server; want musl-gcc musl-tools; want modprobe kmod
       # Tests run these programs themselves, on free ports.
       services=([nginx-light]=nginx [docker-registry]=docker-registry [postgresql]=postgresql [redis-server]=redis-server)

@@ -25,13 +25,15 @@ func TestASupportBundleHasNoSecrets(t *testing.T) {
 	s.Kubectl("create", "secret", "generic", "s", "--from-literal=k=PLANTED-secret")
 	s.Kubectl("create", "configmap", "c", "--from-literal=k=PLANTED-config")
 	s.Kubectl("annotate", "node", s.Node(), "note=PLANTED-annotation")
-	s.Apply(fixture.Busybox("leaks", ": PLANTED-command; "+fixture.Shell, "") + `    env: [{name: A, value: PLANTED-variable}]
+	manifest := fixture.Busybox("leaks", ": PLANTED-command; "+fixture.Shell, "") + `    env: [{name: A, value: PLANTED-variable}]
     envFrom: [{secretRef: {name: s}}]
     readinessProbe: {periodSeconds: 1, exec: {command: [sh, -c, "echo PLANTED-probe $A $k; false"]}}
 ---` + fixture.Busybox("ends", "echo PLANTED-message >/dev/termination-log", "  restartPolicy: Never") + `---
 {"apiVersion": "v1", "kind": "Event", "metadata": {"name": "e", "namespace": "default"}, "reason": "Quoted",
  "involvedObject": {"kind": "Pod", "name": "leaks", "namespace": "default"}, "message": "PLANTED-secret PLANTED-config PLANTED-variable PLANTED-registry"}
-`)
+`
+	_, err := c.Apply(t.Context(), strings.ReplaceAll(manifest, "NAMESPACE", s.Namespace)) // kubectl repeats it in an annotation
+	s.Check(err)
 	s.Kubectl("run", "typo", "--image=busybox:1.28", "--restart=Never", "--command", "--", `client -p PLANTED"start`)
 	s.Ended("typo")
 	s.Ended("ends")

@@ -159,6 +159,10 @@ func startBrowser(t *testing.T) page {
 	// A session has its own share of the CPUs, so a browser that draws 2,100 pods does not starve the other.
 	ownSession := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} }
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.StartTimeout(patience), chromedp.ModifyCmdFunc(ownSession))
+	// It draws only the page, with a quarter of the full browser's CPU time. Ubuntu has no package of it.
+	if shell, err := exec.LookPath("chromium-headless-shell"); err == nil {
+		options = append(options, chromedp.ExecPath(shell))
+	}
 	allocator, stop := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(stop)
 	return page{t, allocator}.newWindow()
