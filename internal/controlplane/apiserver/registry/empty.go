@@ -41,7 +41,8 @@ func (b *Backend) WhileEmpty(ctx context.Context, directory string, confirmed fu
 	}
 	confirmed()
 
-	ctx, cancel := context.WithCancel(ctx)
+	// A member that is cut off from its leader would otherwise keep the watch open, and never report the first key.
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	stream := streamWatcher{Watcher: b.client.Watcher, name: emptyStream}
 	<-stream.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(keys.Header.Revision+1))
