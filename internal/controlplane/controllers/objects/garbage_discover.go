@@ -38,7 +38,8 @@ func (c *garbageCollector) discover() error {
 		garbageSyncErrors.Inc()
 		c.loop.AddAfter(discoverKey, syncTimeout)
 	}
-	if failure != nil && !discovery.IsGroupDiscoveryFailedError(failure) {
+	silent, isPartial := discovery.GroupDiscoveryFailedErrorGroups(failure)
+	if failure != nil && !isPartial {
 		return fmt.Errorf("discover API resources: %w", failure)
 	}
 	now := kindsOf(lists)
@@ -48,11 +49,10 @@ func (c *garbageCollector) discover() error {
 	if c.all == nil || c.all.Err() != nil {
 		return nil
 	}
-	if failure != nil { // keep the resources of an API group that does not respond
-		for gk, k := range c.kinds {
-			if _, found := now[gk]; !found {
-				now[gk] = k
-			}
+	for gk, k := range c.kinds { // keep the resources of an API group that does not respond
+		_, isSilent := silent[k.resource.GroupVersion()]
+		if _, found := now[gk]; isSilent && !found {
+			now[gk] = k
 		}
 	}
 	c.kinds = now

@@ -10,6 +10,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/discovery"
@@ -31,6 +32,8 @@ type harbor struct {
 	client   *metadatafake.FakeMetadataClient
 	hasBoats atomic.Bool
 	announce chan struct{}
+	// silent is a group version that fails discovery, which then has no boats either.
+	silent atomic.Pointer[schema.GroupVersion]
 }
 
 func newHarbor(t *testing.T) *harbor {
@@ -56,9 +59,14 @@ func (h *harbor) must(err error) {
 
 func (h *harbor) ServerPreferredResources() ([]*metav1.APIResourceList, error) {
 	verbs := []string{"list", "watch", "delete"}
-	return []*metav1.APIResourceList{{GroupVersion: "sea/v1", APIResources: []metav1.APIResource{
+	lists := []*metav1.APIResourceList{{GroupVersion: "sea/v1", APIResources: []metav1.APIResource{
 		{Name: "yards", Kind: "Yard", Verbs: verbs}, {Name: "boats", Kind: "Boat", Verbs: verbs},
-	}}}, nil
+	}}}
+	if silent := h.silent.Load(); silent != nil {
+		lists[0].APIResources = lists[0].APIResources[:1]
+		return lists, &discovery.ErrGroupDiscoveryFailed{Groups: map[schema.GroupVersion]error{*silent: context.DeadlineExceeded}}
+	}
+	return lists, nil
 }
 
 func (h *harbor) WithoutEmpty(_ context.Context, _ string, all []schema.GroupVersionResource) ([]schema.GroupVersionResource, error) {
@@ -141,6 +149,37 @@ func TestAnOwnerThatNoWatchHasSeenIsSoonLookedUpAgain(t *testing.T) {
 		close(h.announce)
 		if synctest.Sleep(2 * time.Second); h.exists(yards, "Yard") {
 			t.Error("the yard outlives its boat")
+		}
+	})
+}
+
+func TestADeletedResourceDelaysNoOwnerWhileAnotherGroupIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarbor(t)
+		h.client.PrependReactor("list", "boats", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return true, nil, apierrors.NewNotFound(boats.GroupResource(), "")
+		})
+		h.silent.Store(&schema.GroupVersion{Group: "air", Version: "v1"})
+		synctest.Sleep(rediscover)
+
+		h.hasBoats.Store(true) // the storage cannot rule out objects of a resource that it does not know
+		h.create(yards, "Yard", metav1.ObjectMeta{DeletionTimestamp: new(metav1.Now()), Finalizers: []string{metav1.FinalizerDeleteDependents}})
+		if synctest.Sleep(time.Second); h.first("patch", yards) < 0 {
+			t.Errorf("the requests are %v, want a patch of the yard", h.client.Actions())
+		}
+	})
+}
+
+func TestAResourceOfASilentGroupStaysWatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarbor(t)
+		h.silent.Store(new(boats.GroupVersion()))
+		synctest.Sleep(rediscover)
+
+		h.create(boats, "Boat", metav1.ObjectMeta{}, "Yard")
+		close(h.announce)
+		if synctest.Sleep(time.Second); h.exists(boats, "Boat") {
+			t.Error("the boat outlives its yard")
 		}
 	})
 }
