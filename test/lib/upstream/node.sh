@@ -21,6 +21,8 @@ if [ $# = 3 ]; then
 fi
 
 isolate() {
+  # The kubelet uses each controller's first mount, which could be that of a proa node, hidden below /run.
+  findmnt --list --noheadings --output TARGET --types cgroup,cgroup2 | tac | xargs -d '\n' umount --lazy
   mount -t tmpfs -o mode=755 tmpfs /run
   mkdir lib log /run/etc /run/etc.work
   mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc.work overlay /etc
